@@ -45,6 +45,12 @@ sealed record TestPart(string Name, params string[] Areas)
         new("install", "Install"),
         new("hosts", "Hosts"),
         new("existing-hosts", "ExistingHosts"),
+        new("ageing", "Ageing"),
+        new("host-upgrade", "HostUpgrade"),
+        new("disasters", "Disasters"),
+        new("interrupted-hosts", "InterruptedHosts"),
+        new("interrupted-updates", "InterruptedUpdates"),
+        new("privileges", "Privileges"),
         new("pacemaker", "Pacemaker"),
         Bench,
     ];

@@ -14,10 +14,14 @@ namespace PgCluster.Client;
 /// <param name="Name">Its common name, and the name of its folder.</param>
 /// <param name="Role">What the configuration lets it do.</param>
 /// <param name="Hosts">Where it serves.</param>
-internal sealed record CertificateHolder(string Name, string Role, IReadOnlyList<string> Hosts);
+internal sealed record CertificateHolder(string Name, string Role, IReadOnlyList<string> Hosts)
+{
+    /// <summary>The certificate's common name.</summary>
+    public string Subject { get; init; } = Name;
+}
 
 /// <summary>A folder with a cluster's CA, and below it one for each host or person.</summary>
-internal sealed class CertificateFolder(string configFile, string path, TimeProvider time)
+internal sealed class CertificateFolder(ClusterConfig config, string path, TimeProvider time)
 {
     /// <inheritdoc cref="CertificateAuthority.DefaultDays"/>
     public const int DefaultDays = CertificateAuthority.DefaultDays;
@@ -25,9 +29,14 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
-    private readonly ClusterConfig _config = ClusterConfiguration.Load(configFile, null).Config;
+    private readonly ClusterConfig _config = config;
     private readonly string _caFile = Path.Combine(path, "ca.pem");
     private readonly string _caKeyFile = Path.Combine(path, "ca.key");
+
+    public CertificateFolder(string configFile, string path, TimeProvider time)
+        : this(ClusterConfiguration.Load(configFile, null).Config, path, time)
+    {
+    }
 
     /// <summary>The hosts and operators of the configuration, and <paramref name="readers"/>: each a name, or name=host.</summary>
     /// <exception cref="PgClusterException">
@@ -49,6 +58,7 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
             }
         }
 
+        hosts.AddRange(_config.Witnesses.Select(witness => (witness.Name, new List<string> { witness.Host })));
         CertificateHolder[] all =
         [
             .. hosts.Select(h => Holder(h.Name, h.Hosts)),
@@ -71,7 +81,7 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
         using var authority = OpenAuthority();
         foreach (var holder in holders.Except(kept.Keys))
         {
-            var (certificate, key) = authority.Issue(holder.Name, holder.Hosts, lifetime);
+            var (certificate, key) = authority.Issue(holder.Subject, holder.Hosts, lifetime);
             Write(FileOf(holder, "ca.pem"), File.ReadAllText(_caFile), Public);
             Write(FileOf(holder, "host.key"), key, Private);
             Write(FileOf(holder, "host.pem"), certificate, Public);

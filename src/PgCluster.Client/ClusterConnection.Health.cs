@@ -99,6 +99,7 @@ internal sealed partial class ClusterConnection
         var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)) : null;
         var backups = BackupCheckup.RunAsync(site.Scope, view, cancellationToken);
         var waits = Activity.CheckAsync(view.Nodes.Select(n => n.Node), [.. view.Poolers.Select(p => p.Pooler)], cancellationToken);
+        var roles = view.Store.HasQuorum && _store is EtcdStore own ? EtcdRolesCheck.RunAsync(own.Client, cancellationToken) : null;
         var logins = diagnostics.CheckPoolerLoginsAsync(view, cancellationToken);
         var access = AccessBypassCheckup.RunAsync(site.Scope, view, cancellationToken);
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
@@ -120,7 +121,11 @@ internal sealed partial class ClusterConnection
             Settings = servers,
             Addresses = await HostAddresses.FindAsync(hosts, site.Config.Postgres.ConnectTimeout, _time, cancellationToken),
         });
-        return RootCauses.Arrange([.. checks, .. await waits, .. await access, .. await logins, .. await backups, .. await certificates]);
+        return RootCauses.Arrange(
+        [
+            .. checks, .. await waits, .. await access, .. roles is null ? [] : await roles, .. await logins, .. await backups,
+            .. await certificates,
+        ]);
     }
 
     /// <inheritdoc cref="CheckSelection.Apply"/>

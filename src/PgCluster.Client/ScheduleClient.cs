@@ -71,6 +71,7 @@ internal sealed class ScheduleClient(ClusterConnection connection, ClusterSites 
         At = at,
         Why = why,
         Actor = actor,
+        Certificate = store.Author,
     };
 
     private void RequireSchedule() => connection.Require(ManagerCapability.ServerControl, "scheduling an operation", ManagerTask.Schedule);

@@ -33,6 +33,9 @@ public sealed record AddNodeRequest
     /// <summary>True when the node must never be promoted.</summary>
     public bool NoFailover { get; init; }
 
+    /// <summary>True to give an existing node these addresses, after its host was replaced.</summary>
+    internal bool Relocates { get; init; }
+
     /// <summary>False to return as soon as the other agents know the node, without waiting until it streams.</summary>
     public bool Wait { get; init; } = true;
 

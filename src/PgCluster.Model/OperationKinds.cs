@@ -33,6 +33,12 @@ internal static class OperationKinds
     public const string CreateHosts = "create-hosts";
     public const string AdoptHosts = "adopt-hosts";
     public const string AddHost = "add-host";
+    public const string RemoveHost = "remove-host";
+    public const string UpdateHosts = "update-hosts";
+    public const string NewCredentials = "new-credentials";
+    public const string ExportCredential = "export-credential";
+    public const string RepairStore = "repair-etcd";
+    public const string Uninstall = "uninstall";
     public const string HostSetup = "host-setup";
     public const string DatabaseMove = "switchover";
     public const string DatabaseMoveRollback = "switchover rollback";

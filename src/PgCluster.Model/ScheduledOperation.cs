@@ -41,6 +41,9 @@ public sealed record ScheduledOperation
     /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
 
+    /// <summary>The name in the certificate of the client that scheduled it; null without TLS.</summary>
+    public string? Certificate { get; init; }
+
     /// <summary>What the operation does, for example failover from pg01 to pg02.</summary>
     public string Description => Kind == OperationKinds.Failover
         ? $"failover from {From} to {Target ?? "the best candidate"}"

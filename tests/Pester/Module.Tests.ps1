@@ -6,8 +6,8 @@ BeforeDiscovery {
     # The parameters of each cmdlet, pinned: one that goes or changes its name breaks scripts.
     $pinned = @{
         'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Position', 'Reason', 'Rule', 'WhatIf'
-        'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'FailureDomain', 'HostName', 'Http', 'Install', 'LogFile', 'Name', 'NoFailover',
-            'NoWait', 'Package', 'Port', 'Reason', 'TimeoutSec', 'Weight', 'WhatIf'
+        'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'ExcludeNode', 'FailureDomain', 'HostName', 'Http', 'Install', 'LogFile', 'Name', 'NoFailover',
+            'NoWait', 'Package', 'PoolerOnly', 'Port', 'Reason', 'Replace', 'TimeoutSec', 'Weight', 'WhatIf', 'Witness'
         'Backup-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'Type', 'WhatIf'
         'Compare-PgClusterSetting' = 'ConfigFile', 'Connection', 'Path'
         'Compare-PgDatabase'    = 'ExcludeTable', 'Limit', 'NoOwner', 'Schema', 'SourceUri', 'TargetUri', 'Verify'
@@ -45,7 +45,7 @@ BeforeDiscovery {
         'Invoke-PgMaintenance'  = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'ScriptBlock', 'Timeout', 'WaitForRestart', 'WhatIf', 'Writers'
         'Invoke-PgRoleAdjustment' = 'ConfigFile', 'Confirm', 'Connection', 'MaxSteps', 'Reason', 'WhatIf'
         'Measure-PgWriteGap'    = 'ConfigFile', 'Connection', 'PassThru', 'ScriptBlock', 'Uri', 'Writers'
-        'New-PgCluster'         = 'Adopt', 'AllowFrom', 'Confirm', 'Database', 'Name', 'Node', 'Package', 'Path', 'PostgresVersion', 'Reason', 'WhatIf'
+        'New-PgCluster'         = 'Adopt', 'AllowFrom', 'BackupOption', 'BackupRepository', 'Confirm', 'Database', 'FromBackup', 'Name', 'Node', 'Package', 'PassphraseFile', 'Path', 'PostgresVersion', 'Reason', 'WhatIf', 'Witness'
         'New-PgClusterConfig'   = 'AgentPort', 'Confirm', 'EtcdEndpoint', 'Force', 'HttpPort', 'Name', 'Node', 'Option', 'Path', 'Pooler', 'WhatIf'
         'New-PgClusterCertificate' = 'ConfigFile', 'Confirm', 'Days', 'Force', 'Name', 'Path', 'Reader', 'WhatIf'
         'New-PgPlayground'      = 'Asynchronous', 'Backup', 'Confirm', 'EtcdMembers', 'Manager', 'Name', 'Nodes', 'Setting', 'TimeoutSec', 'Tls', 'WhatIf'
@@ -53,7 +53,11 @@ BeforeDiscovery {
             'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify', 'WhatIf'
         'Remove-PgBackup'       = 'ConfigFile', 'Confirm', 'Connection', 'Label', 'WhatIf'
         'Remove-PgClusterAccess' = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
-        'Remove-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'Reason', 'StopServer', 'WhatIf'
+        'Remove-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'Name', 'Package', 'Reason', 'StopServer', 'Uninstall', 'WhatIf'
+        'Remove-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'Package', 'Reason', 'RemoveData', 'WhatIf'
+        'Repair-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'LostNode', 'Package', 'Reason', 'WhatIf'
+        'Update-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'FromHost', 'NewCredentials', 'Package', 'Path', 'Reason', 'WhatIf'
+        'Export-PgClusterCredential' = 'Address', 'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'Name', 'Package', 'Path', 'Reason', 'Role', 'WhatIf'
         'Remove-PgPlayground'   = 'Confirm', 'Name', 'WhatIf'
         'Remove-PgScheduledOperation' = 'ConfigFile', 'Confirm', 'Connection', 'Id', 'WhatIf'
         'Repair-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'KeepCopy', 'Method', 'Name', 'Reason', 'WhatIf'
@@ -219,7 +223,7 @@ Describe 'Cmdlets that change something' {
             $attribute = $cmdlet.ImplementingType.GetCustomAttributes([Management.Automation.CmdletAttribute], $false)[0]
             if ($attribute.ConfirmImpact -eq 'High') { $cmdlet.Name }
         }
-        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgBackup', 'Remove-PgClusterNode', 'Start-PgSwitchover', 'Stop-PgActivity', 'Unregister-PgCluster'
+        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgBackup', 'Remove-PgCluster', 'Remove-PgClusterNode', 'Repair-PgCluster', 'Start-PgSwitchover', 'Stop-PgActivity', 'Unregister-PgCluster', 'Update-PgCluster'
     }
 }
 

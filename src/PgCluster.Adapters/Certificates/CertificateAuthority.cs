@@ -41,14 +41,34 @@ internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 a
         var request = Request(name, key, isAuthority: false);
         request.CertificateExtensions.Add(
             new X509EnhancedKeyUsageExtension(hosts.Count > 0 ? [new Oid(ForServers), new Oid(ForClients)] : [new Oid(ForClients)], false));
-        if (authority.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() is { } identifier)
-        {
-            request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(identifier));
-        }
-
         if (hosts.Count > 0)
         {
             request.CertificateExtensions.Add(AlternativeNames(hosts));
+        }
+
+        var end = time.GetUtcNow() + lifetime;
+        return (Sign(request, end < authority.NotAfter ? end : authority.NotAfter), key.ExportPkcs8PrivateKeyPem() + "\n");
+    }
+
+    /// <summary>An intermediate certificate, with which a client that trusts this CA accepts the certificates of another.</summary>
+    internal string CrossSign(X509Certificate2 other)
+    {
+        var request = new CertificateRequest(other.SubjectName, other.PublicKey, HashAlgorithmName.SHA256);
+        foreach (var extension in other.Extensions)
+        {
+            request.CertificateExtensions.Add(extension);
+        }
+
+        return Sign(request, other.NotAfter);
+    }
+
+    public void Dispose() => authority.Dispose();
+
+    private string Sign(CertificateRequest request, DateTimeOffset end)
+    {
+        if (authority.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() is { } identifier)
+        {
+            request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(identifier));
         }
 
         using var rsa = authority.GetRSAPrivateKey();
@@ -56,14 +76,10 @@ internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 a
         var signer = rsa is null
             ? X509SignatureGenerator.CreateForECDsa(curve!)
             : X509SignatureGenerator.CreateForRSA(rsa, RSASignaturePadding.Pkcs1);
-        var now = time.GetUtcNow();
-        using var certificate = request.Create(
-            authority.SubjectName, signer, now.AddHours(-1), now + lifetime < authority.NotAfter ? now + lifetime : authority.NotAfter,
-            RandomNumberGenerator.GetBytes(16));
-        return (certificate.ExportCertificatePem() + "\n", key.ExportPkcs8PrivateKeyPem() + "\n");
+        using var certificate =
+            request.Create(authority.SubjectName, signer, time.GetUtcNow().AddHours(-1), end, RandomNumberGenerator.GetBytes(16));
+        return certificate.ExportCertificatePem() + "\n";
     }
-
-    public void Dispose() => authority.Dispose();
 
     private static X509Certificate2 SelfSigned(string name, DateTimeOffset now)
     {

@@ -38,11 +38,13 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
         string program, HostPort address, Func<SslClientAuthenticationOptions> createOptions, CancellationToken cancellationToken)
     {
         CertificateExpiry? served = null;
+        var isOpen = false;
         using var limit = new TimeLimit(timeout, time, cancellationToken);
         try
         {
             using var socket = await KnownHost.Of(address.Host).ConnectAsync(address.Port, limit.Token);
             await using var stream = new NetworkStream(socket);
+            isOpen = true;
             if (program == CertificateExpiry.Etcd || await StartTlsAsync(stream, limit.Token))
             {
                 var options = createOptions();
@@ -63,6 +65,9 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
             when (e is SocketException or IOException or AuthenticationException or OperationCanceledException or PgClusterException)
         {
             cancellationToken.ThrowIfCancellationRequested();
+
+            // Other checks report a closed port.
+            served ??= isOpen && limit.IsOver ? new(program, DateTimeOffset.MaxValue, "the port did not respond in time") : null;
         }
 
         return served;

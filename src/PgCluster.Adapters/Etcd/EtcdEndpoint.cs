@@ -18,7 +18,6 @@ internal sealed class EtcdEndpoint : IDisposable
     private const int LargestAnswer = 64 * 1024 * 1024;
 
     private readonly GrpcChannel _channel;
-    private readonly Maintenance.MaintenanceClient _maintenance;
     private readonly TimeProvider _time;
     private readonly TimeSpan _interval;
     private readonly Lock _gate = new();
@@ -36,7 +35,7 @@ internal sealed class EtcdEndpoint : IDisposable
         Watches = new Watch.WatchClient(_channel);
         Members = new Cluster.ClusterClient(_channel);
         Users = new Auth.AuthClient(_channel);
-        _maintenance = new Maintenance.MaintenanceClient(_channel);
+        Upkeep = new Maintenance.MaintenanceClient(_channel);
     }
 
     /// <summary>Its URL as errors show it.</summary>
@@ -52,13 +51,15 @@ internal sealed class EtcdEndpoint : IDisposable
 
     public Auth.AuthClient Users { get; }
 
+    public Maintenance.MaintenanceClient Upkeep { get; }
+
     /// <summary>
     /// What the member says of itself; needs no quorum. Where users log in, newer versions tell it to them only, and some to root only.
     /// </summary>
     /// <exception cref="RpcException">It does not answer.</exception>
     public Task<StatusResponse> GetStatusAsync(string? token, TimeSpan timeout, CancellationToken cancellationToken) =>
         GrpcConnection.WithinAsync(
-            timeout, _time, call => _maintenance.StatusAsync(new StatusRequest(), call),
+            timeout, _time, call => Upkeep.StatusAsync(new StatusRequest(), call),
             string.IsNullOrEmpty(token) ? null : new Metadata { { "token", token } }, cancellationToken);
 
     /// <summary>

@@ -26,6 +26,9 @@ internal static class EtcdErrors
     /// <summary>What a member says that is cut off from the majority.</summary>
     public const string NoLeader = "etcdserver: no leader";
 
+    // Users or roles changed between the check of a request and its execution.
+    private const string AuthChanged = "etcdserver: revision of auth store is old";
+
     // The same goes for these three. Reads and renewals of leases go on in a store that is full; the two others may be what one member says
     // and not the next.
     private const string NoSpace = "etcdserver: mvcc: database space exceeded";
@@ -45,6 +48,7 @@ internal static class EtcdErrors
 
         // A token from before the last change of users and roles comes back as an invalid argument.
         StatusCode.InvalidArgument when hasUser => EtcdFailure.Token,
+        StatusCode.InvalidArgument when error.Status.Detail == AuthChanged => EtcdFailure.Retry,
         _ => EtcdFailure.Final,
     };
 

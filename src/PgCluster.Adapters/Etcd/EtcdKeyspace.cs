@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 
@@ -7,6 +8,10 @@ internal sealed class EtcdKeyspace(string prefix)
 {
     private static readonly ByteString Zero = ByteString.CopyFrom(0);
     private readonly int _prefixBytes = System.Text.Encoding.UTF8.GetByteCount(prefix);
+
+    /// <summary>The two ranges around the key of the settings, which a reader may not read.</summary>
+    public IReadOnlyList<(ByteString Key, ByteString End)> WithoutSecrets =>
+        [(ToWire("/"), ToWire(StoreKeys.Settings)), (ToWire(StoreKeys.SettingsHistory), EndOf(ToWire("/")))];
 
     /// <summary>One key.</summary>
     public ByteString ToWire(string key)

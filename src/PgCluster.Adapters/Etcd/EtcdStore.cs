@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Etcdserverpb;
+using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Mvccpb;
@@ -24,6 +25,9 @@ internal sealed class EtcdStore : IClusterStore
     private readonly ConcurrentDictionary<long, byte> _ownLeases = new();
     private readonly GuardedWriter _writer;
     private int _disposed;
+
+    // Known from the listing that precedes every watch of the whole namespace.
+    private volatile bool _isReader;
 
     /// <summary>Makes a store; connects with the first call.</summary>
     /// <param name="options">Where etcd is and how to speak to it.</param>
@@ -53,9 +57,23 @@ internal sealed class EtcdStore : IClusterStore
 
     public async Task<StoreRange> ListAsync(string prefix, CancellationToken cancellationToken)
     {
-        var (next, end) = Client.Keys.ToRange(prefix);
+        try
+        {
+            return await ListAsync(Client.Keys.ToRange(prefix), 0, cancellationToken);
+        }
+        catch (PgClusterException e) when (prefix.Length == 0 && e.Reason == Reason.AccessDenied)
+        {
+            var first = await ListAsync(Client.Keys.WithoutSecrets[0], 0, cancellationToken);
+            var second = await ListAsync(Client.Keys.WithoutSecrets[1], first.Revision, cancellationToken);
+            _isReader = true;
+            return first with { Entries = [.. first.Entries, .. second.Entries] };
+        }
+    }
+
+    private async Task<StoreRange> ListAsync((ByteString, ByteString) range, long revision, CancellationToken cancellationToken)
+    {
+        var (next, end) = range;
         var entries = new List<StoreEntry>();
-        var revision = 0L;
         while (true)
         {
             // Every page as of the first one's revision: a key that is written meanwhile is neither missed nor seen twice.
@@ -124,10 +142,17 @@ internal sealed class EtcdStore : IClusterStore
     public async Task<IStoreWatch> WatchAsync(string key, bool isPrefix, long fromRevision, CancellationToken cancellationToken)
     {
         ObjectDisposedException.ThrowIf(_disposed != 0, this);
-        var watch = await EtcdWatch.OpenAsync(
-            Client, key, isPrefix, fromRevision, ended => _open.TryRemove(ended, out _), cancellationToken);
-        _open[watch] = 0;
-        return watch;
+        return key.Length == 0 && _isReader
+            ? new MergedWatch(await Task.WhenAll(Client.Keys.WithoutSecrets.Select(OpenAsync)))
+            : await OpenAsync(isPrefix ? Client.Keys.ToRange(key) : (Client.Keys.ToWire(key), ByteString.Empty));
+
+        async Task<IStoreWatch> OpenAsync((ByteString, ByteString) range)
+        {
+            var watch =
+                await EtcdWatch.OpenAsync(Client, key, range, fromRevision, ended => _open.TryRemove(ended, out _), cancellationToken);
+            _open[watch] = 0;
+            return watch;
+        }
     }
 
     public async Task<IStoreLock> AcquireLockAsync(

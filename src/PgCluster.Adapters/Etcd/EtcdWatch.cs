@@ -57,9 +57,10 @@ internal sealed class EtcdWatch : IStoreWatch
 
     /// <summary>Opens a watch and returns when a member has acknowledged it.</summary>
     public static async Task<EtcdWatch> OpenAsync(
-        EtcdClient client, string key, bool isPrefix, long fromRevision, Action<EtcdWatch> ended, CancellationToken cancellationToken)
+        EtcdClient client, string key, (ByteString, ByteString) range, long fromRevision, Action<EtcdWatch> ended,
+        CancellationToken cancellationToken)
     {
-        var (first, end) = isPrefix ? client.Keys.ToRange(key) : (client.Keys.ToWire(key), ByteString.Empty);
+        var (first, end) = range;
         var budget = client.StartBudget(cancellationToken);
         if (fromRevision <= 0)
         {
@@ -147,10 +148,10 @@ internal sealed class EtcdWatch : IStoreWatch
                             failures = 0;
                             denied = false;
                             continue;
-                        case StreamOutcome.Denied when denied || _client.Options.User is null:
+                        case StreamOutcome.Denied when denied:
                             throw _client.Denied(detail, endpoint);
                         case StreamOutcome.Denied:
-                            // etcd has one answer for a token that is worn out and for a user who may not: only a new token tells.
+                            // An expired token and a concurrent change of the roles get the same response, so try once more.
                             denied = true;
                             _client.ForgetToken(token);
                             continue;

@@ -27,9 +27,12 @@ internal sealed class LoginFiles
         Rules = new(server, aliases);
         var (consoleUser, consoleRules) = ConsoleLogin(config, pooler);
         var users = $"; {Notice}\n{consoleUser}"
-            + string.Concat(server.Roles.Select(role => HostTexts.PoolerUser(role.Name, role.Verifier)));
+            + string.Concat(server.Roles.Select(role => UserLine(role.Name, role.Verifier)));
         var rules = $"# {Notice}\n{consoleRules}" + string.Concat(Rules.Translated.Select(rule => rule.Text + "\n"));
-        var limit = FormattableString.Invariant($"max_db_connections = {PoolBudget.PerDatabase(server, config.Poolers.Count)}\n");
+
+        // PgBouncer applies the limit to each name of a database.
+        var named = server with { Databases = server.Databases + aliases.Count(alias => alias.Key != alias.Value) };
+        var limit = FormattableString.Invariant($"max_db_connections = {PoolBudget.PerDatabase(named, config.Poolers.Count)}\n");
 
         var include = ProductionTemplate.LoginsFile(pooler);
         _directory = Path.GetDirectoryName(include)!;
@@ -51,6 +54,9 @@ internal sealed class LoginFiles
     /// <summary>The files for a PgBouncer that starts before its cluster has a primary. They admit only the console's user.</summary>
     public static LoginFiles Initial(ClusterConfig config, PoolerConfig pooler) =>
         new(config, pooler, new(0, [], 0, 0), new Dictionary<string, string>());
+
+    /// <summary>A line of PgBouncer's auth_file.</summary>
+    public static string UserLine(string role, string password) => $"{NewServerAccess.Quote(role)} {NewServerAccess.Quote(password)}\n";
 
     public bool AreLoadedBy(PoolerSetup running) => _settings.All(setting => running.Setting(setting.Key) == setting.Value);
 
@@ -79,7 +85,7 @@ internal sealed class LoginFiles
         var names = $"{PoolerDatabase.ConsoleName} {NewServerAccess.Quote(pooler.User)}";
         string[] rules = pooler.SocketDirectory.Length > 0 ? [$"local {names}"] : [$"host {names} 0.0.0.0/0", $"host {names} ::/0"];
         return SecretFile.Reader(pooler.PasswordFile)() is { Length: > 0 } password
-            ? (HostTexts.PoolerUser(pooler.User, ScramVerifier.Of(password, Hash($"{config.Name}/{pooler.Name}")[..16])),
+            ? (UserLine(pooler.User, ScramVerifier.Of(password, Hash($"{config.Name}/{pooler.Name}")[..16])),
                 string.Concat(rules.Select(rule => rule + " scram-sha-256\n")))
             : pooler is { SocketDirectory.Length: > 0, User: PoolerDatabase.ConsoleName } ? ("", "")
             : throw new PgClusterException(

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
+using PgCluster.Hosts;
 
 namespace PgCluster.Agent.Commands;
 
@@ -11,7 +12,8 @@ internal static class ConfigurationOptions
 {
     public static Option<string?> ConfigFile { get; } = new("--config-file", "-c")
     {
-        Description = $"The cluster's configuration file. Default: the environment variable {ClusterConfiguration.FileVariable}.",
+        Description =
+            $"The cluster's configuration file. Default: the variable {ClusterConfiguration.FileVariable}, or {HostTexts.ConfigFile}.",
         Recursive = true,
     };
 
@@ -35,9 +37,9 @@ internal static class ConfigurationOptions
     }
 
     public static LoadedConfig Load(ParseResult parsed, string? file = null) =>
-        ClusterConfiguration.Load(file ?? parsed.GetValue(ConfigFile), Overrides(parsed));
+        ClusterConfiguration.Load(file ?? FileOf(parsed), Overrides(parsed));
 
-    public static ClusterConnection Open(ParseResult parsed) => ClusterConnection.Open(parsed.GetValue(ConfigFile), Overrides(parsed));
+    public static ClusterConnection Open(ParseResult parsed) => ClusterConnection.Open(FileOf(parsed), Overrides(parsed));
 
     /// <summary>The configuration file, for a command that reads it without the flags.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: there is no file, or a flag would be ignored.</exception>
@@ -47,6 +49,12 @@ internal static class ConfigurationOptions
             ? file
             : throw new PgClusterException(
                 Reason.InvalidArgument, $"no configuration file was given; use --config-file or set {ClusterConfiguration.FileVariable}");
+
+    /// <summary>A host's own file applies only if nothing else names a cluster.</summary>
+    private static string? FileOf(ParseResult parsed) => parsed.GetValue(ConfigFile)
+        ?? (ClusterConfiguration.IsInEnvironment || Overrides(parsed).ContainsKey("cluster.name") || !File.Exists(HostTexts.ConfigFile)
+            ? null
+            : HostTexts.ConfigFile);
 
     private static Dictionary<string, string> Overrides(ParseResult parsed) => Flags
         .Select(f => (f.Path, Value: parsed.GetValue(f.Option)))

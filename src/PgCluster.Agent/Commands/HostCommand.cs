@@ -1,13 +1,12 @@
 using System.CommandLine;
-using PgCluster.Adapters.Hosts;
-using PgCluster.Engine.Rules;
+using PgCluster.Hosts;
 
 namespace PgCluster.Agent.Commands;
 
 /// <summary><c>pgcluster host setup</c>.</summary>
 internal static class HostCommand
 {
-    private const string UnitsConfigFile = "/etc/pgcluster/cluster.toml";
+    private const string UnitsConfigFile = HostTexts.ConfigFile;
 
     public static Command Create()
     {
@@ -19,12 +18,23 @@ internal static class HostCommand
         {
             Description = "Let a new pooler follow the roles, databases and access rules of the primary.",
         };
+
+        // The cmdlets send their orders on standard input.
+        var orders = new Option<bool>("--orders") { Hidden = true };
         var setup = new Command("setup", $"Configures and starts etcd, PgBouncer and the agent from {UnitsConfigFile}. Safe to run again.")
         {
-            node, followLogins, OperationCommand.DryRun, OperationCommand.Yes,
+            node, followLogins, orders, OperationCommand.DryRun, OperationCommand.Yes,
         };
         setup.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("host setup", async () =>
         {
+            if (parsed.GetValue(orders))
+            {
+                // The end of the ssh session must not interrupt a change.
+                var json = await Console.In.ReadToEndAsync(cancellationToken);
+                await Console.Out.WriteLineAsync(await HostOrders.RunAsync(json, TimeProvider.System, CancellationToken.None));
+                return ExitCodes.Done;
+            }
+
             if (parsed.GetValue(ConfigurationOptions.ConfigFile) is { } file && Path.GetFullPath(file) != UnitsConfigFile)
             {
                 throw new PgClusterException(
@@ -32,8 +42,8 @@ internal static class HostCommand
             }
 
             var config = ConfigurationOptions.Load(parsed, UnitsConfigFile).Config;
-            var host = new HostRoles(config, config.Node(config.NodeNamed(parsed.GetValue(node) ?? Environment.MachineName)));
-            var operation = new HostSetup(host, Caller.Name, TimeProvider.System) { FollowsLogins = parsed.GetValue(followLogins) };
+            var host = new HostRoles(config, config.Node(config.NodeNamed(parsed.GetValue(node) ?? Environment.MachineName)).Name);
+            var operation = new HostSetup(host, parsed.GetValue(followLogins), Caller.Name, TimeProvider.System);
             await operation.PlanAsync(cancellationToken);
             return await new OperationCommand(parsed, operation) { MayBeEmpty = true }.RunAsync(cancellationToken);
         }));

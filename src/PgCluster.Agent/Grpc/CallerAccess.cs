@@ -47,7 +47,7 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
         var names = NamesOf(context);
         var (role, needed) = (names is null ? CallerRole.Member : CertificateRoles.Of(config, names), CertificateRoles.Needed(method));
         context.UserState[typeof(CallerRole)] = role;
-        if (names is not null && role < needed)
+        if (names is not null && !CertificateRoles.Allows(role, method))
         {
             throw new PgClusterException(
                 Reason.NotPermitted,

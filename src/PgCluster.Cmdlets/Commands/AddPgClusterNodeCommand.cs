@@ -1,7 +1,7 @@
 using System.Management.Automation;
-using PgCluster.Client.Hosts;
 using PgCluster.Cmdlets;
 using PgCluster.Engine.Configuration;
+using PgCluster.Hosts;
 
 namespace PgCluster.Commands;
 
@@ -10,12 +10,10 @@ namespace PgCluster.Commands;
     VerbsCommon.Add, "PgClusterNode", DefaultParameterSetName = Prepared, SupportsShouldProcess = true,
     ConfirmImpact = ConfirmImpact.Medium)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
-public sealed class AddPgClusterNodeCommand : MembershipCmdlet
+public sealed class AddPgClusterNodeCommand : HostCmdlet
 {
     private const string Prepared = "Prepared";
     private const string Installing = "Install";
-
-    private string? _package;
 
     /// <summary>The name of the node, which is also its <c>application_name</c> for replication.</summary>
     [Parameter(Mandatory = true, Position = 0)]
@@ -90,21 +88,31 @@ public sealed class AddPgClusterNodeCommand : MembershipCmdlet
     [Duration(InSeconds = true)]
     public double TimeoutSec { get; set; } = 3600;
 
-    /// <summary>Installs and configures the host over ssh first.</summary>
+    /// <summary>Sets up the whole host over ssh, with a pooler and, if etcd needs one, a member of etcd.</summary>
     [Parameter(Mandatory = true, ParameterSetName = Installing)]
     public SwitchParameter Install { get; set; }
 
-    /// <inheritdoc cref="NewPgClusterCommand.Package"/>
+    /// <summary>A host to remove in the same run. It may be lost or running, and may have the same name or address.</summary>
     [Parameter(ParameterSetName = Installing)]
     [ValidateNotNullOrEmpty]
-    public string? Package { get; set; }
+    [NameFromObject("node")]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string? Replace { get; set; }
 
-    /// <inheritdoc/>
-    protected override void PrepareBegin()
-    {
-        base.PrepareBegin();
-        _package = Package is null ? null : GetUnresolvedProviderPathFromPSPath(Package);
-    }
+    /// <summary>Installs only a member of etcd and a health observer.</summary>
+    [Parameter(ParameterSetName = Installing)]
+    public SwitchParameter Witness { get; set; }
+
+    /// <summary>Installs only a pooler, for example on an application's host.</summary>
+    [Parameter(ParameterSetName = Installing)]
+    public SwitchParameter PoolerOnly { get; set; }
+
+    /// <inheritdoc cref="UpdatePgClusterCommand.ExcludeNode"/>
+    [Parameter(ParameterSetName = Installing)]
+    [ValidateNotNull]
+    [NameFromObject("node")]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string[] ExcludeNode { get; set; } = [];
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
@@ -126,18 +134,29 @@ public sealed class AddPgClusterNodeCommand : MembershipCmdlet
             Why = Reason,
             Actor = Caller.Name,
         };
-        var operation = Install
-            ? await PlanInstallationAsync(request, cancellationToken)
-            : await Client.PrepareAsync(request, cancellationToken);
-        await new OperationPrompt(pipeline, operation, $"Add {Name} to cluster '{Client.Name}'") { IsResumable = Install }
-            .RunAsync(cancellationToken);
+        if (Install)
+        {
+            await InstallAsync(pipeline, request, cancellationToken);
+            return;
+        }
+
+        var operation = await Client.PrepareAsync(request, cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Add {Name} to cluster '{Client.Name}'").RunAsync(cancellationToken);
     }
 
-    private async Task<IOperation> PlanInstallationAsync(AddNodeRequest request, CancellationToken cancellationToken)
+    private Task InstallAsync(CmdletPipeline pipeline, AddNodeRequest request, CancellationToken cancellationToken)
     {
-        var installation = new NodeInstallation(Client, request, HostPackages.Choose(_package), TimeProvider.System);
-        await installation.PlanAsync(cancellationToken);
-        return installation;
+        var installation = new HostInstallation(RequestFor(ExcludeNode), request, TimeProvider.System)
+        {
+            Replaces = Replace,
+            Kind = Witness
+                && PoolerOnly ? throw new PgClusterException(PgCluster.Reason.InvalidArgument, "use either -Witness or -PoolerOnly")
+                : Witness ? HostKind.Witness
+                : PoolerOnly ? HostKind.Pooler
+                : null,
+        };
+        var action = Replace is null ? $"Add {Name} to" : $"Replace {Replace} by {Name} in";
+        return RunAsync(pipeline, installation, action, cancellationToken, isSevere: Replace is not null);
     }
 
     private string Address(int port) => HostName.Contains(':', StringComparison.Ordinal) ? $"[{HostName}]:{port}" : $"{HostName}:{port}";

@@ -1,6 +1,7 @@
+using System.Collections;
 using System.Management.Automation;
-using PgCluster.Client.Hosts;
 using PgCluster.Cmdlets;
+using PgCluster.Hosts;
 
 namespace PgCluster.Commands;
 
@@ -12,17 +13,41 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     private RunspaceSessions _sessions = null!;
     private string _folder = "";
     private string? _package;
+    private Dictionary<string, string> _backup = [];
 
     /// <summary>The name of the cluster.</summary>
     [Parameter(Mandatory = true, Position = 0)]
     public string Name { get; set; } = "";
 
     /// <summary>
-    /// Three or more hosts, each as <c>host</c>, <c>user@host</c> or <c>name=user@host</c>. The first three hosts run etcd, or the first
-    /// five if there are at least five.
+    /// Three or more hosts, or two with <c>-Witness</c>, each as <c>host</c>, <c>user@host</c> or <c>name=user@host</c>. The first three
+    /// hosts run etcd, or the first five if there are at least five.
     /// </summary>
     [Parameter(Mandatory = true)]
     public string[] Node { get; set; } = [];
+
+    /// <summary>A further host that runs only a member of etcd and a health observer.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Witness { get; set; }
+
+    /// <summary>Enables encrypted backups: to a directory that is mounted on all nodes, or to <c>s3://BUCKET/PREFIX</c>.</summary>
+    [Parameter(ParameterSetName = "New")]
+    [ValidateNotNullOrEmpty]
+    public string? BackupRepository { get; set; }
+
+    /// <summary>A file on this machine with the repository's passphrase. A new repository gets a random one by default.</summary>
+    [Parameter(ParameterSetName = "New")]
+    [ValidateNotNullOrEmpty]
+    public string? PassphraseFile { get; set; }
+
+    /// <summary>Further options of <c>[backup]</c>, such as <c>s3_endpoint</c>. Their files are copied from this machine.</summary>
+    [Parameter(ParameterSetName = "New")]
+    public IDictionary? BackupOption { get; set; }
+
+    /// <summary>Restores the repository's newest backup and all archived WAL, after the loss of all hosts.</summary>
+    [Parameter(ParameterSetName = "New")]
+    public SwitchParameter FromBackup { get; set; }
 
     /// <summary>The networks that applications connect from, for example <c>10.0.0.0/24</c>.</summary>
     [Parameter(Mandatory = true)]
@@ -70,16 +95,27 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
         _sessions = RunspaceSessions.Current;
         _folder = GetUnresolvedProviderPathFromPSPath(Path ?? Name);
         _package = Package is null ? null : GetUnresolvedProviderPathFromPSPath(Package);
+        _backup = OptionTable.Read(BackupOption);
+        if (PassphraseFile is not null)
+        {
+            _backup["passphrase_file"] = PassphraseFile;
+        }
+
+        foreach (var (name, file) in _backup.Where(o => o.Key.EndsWith("_file", StringComparison.OrdinalIgnoreCase)).ToList())
+        {
+            _backup[name] = file.Length == 0 ? "" : GetUnresolvedProviderPathFromPSPath(file);
+        }
     }
 
     /// <inheritdoc/>
     protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var request = new ClusterSetupRequest(Name, Node, AllowFrom, Database ?? Name, _folder)
+        var request = new ClusterSetupRequest(Name, Node, AllowFrom, Database ?? Name)
         {
-            Packages = HostPackages.Choose(_package), PostgresVersion = PostgresVersion, Adopt = Adopt, Why = Reason, Actor = Caller.Name,
+            PostgresVersion = PostgresVersion, Adopt = Adopt, Witness = Witness, BackupRepository = BackupRepository,
+            BackupOptions = _backup, FromBackup = FromBackup,
         };
-        var setup = new ClusterSetup(request, TimeProvider.System);
+        var setup = new ClusterSetup(new(_folder, HostPackages.Choose(_package), Reason, Caller.Name), request, TimeProvider.System);
         await setup.PlanAsync(cancellationToken);
         await new OperationPrompt(pipeline, setup, $"{(Adopt ? "Adopt" : "Create")} cluster '{Name}' on {string.Join(", ", Node)}")
         {

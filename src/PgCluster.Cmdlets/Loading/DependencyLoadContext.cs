@@ -12,7 +12,8 @@ internal sealed class DependencyLoadContext : AssemblyLoadContext
     /// <summary>
     /// What the cmdlets refer to themselves. Nobody else's request is answered: it would hand our copy to another module.
     /// </summary>
-    private static readonly HashSet<string> Entrances = new(StringComparer.Ordinal) { "PgCluster.Client", "PgCluster.Playground" };
+    private static readonly HashSet<string> Entrances =
+        new(StringComparer.Ordinal) { "PgCluster.Client", "PgCluster.Hosts", "PgCluster.Playground" };
 
     // One for the process: a second one would bring a second set of types, and a session of the first would be unknown to it.
     private static readonly Lazy<DependencyLoadContext> Instance = new(() => new DependencyLoadContext());

@@ -10,7 +10,9 @@ public sealed class PgClusterSession
     private static int _lastId;
 
     private readonly Lock _gate = new();
-    private readonly ClusterConnection _connection;
+    private readonly List<ClusterConnection> _replaced = [];
+    private IReadOnlyDictionary<string, string>? _overrides;
+    private volatile ClusterConnection _connection;
     private string[] _poolers;
     private bool _open = true;
 
@@ -55,7 +57,7 @@ public sealed class PgClusterSession
     /// <summary>True when it is the default session of the runspace that asks.</summary>
     public bool IsDefault => Cmdlets.RunspaceSessions.Current.Default == this;
 
-    internal Cmdlets.ClusterOrigin Origin { get; }
+    internal Cmdlets.ClusterOrigin Origin { get; private set; }
 
     /// <summary>True for a closed session that only identifies a file, which the cmdlet opens for its own duration.</summary>
     internal bool IsReference { get; private set; }
@@ -81,7 +83,7 @@ public sealed class PgClusterSession
     /// <summary>Opens a cluster; what it logs goes to the streams of the cmdlet that is at work.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
     internal static PgClusterSession Open(string? configFile, IReadOnlyDictionary<string, string>? overrides = null) =>
-        new(ClusterConnection.Open(configFile, overrides, log: Log), TimeProvider.System.GetUtcNow());
+        new(ClusterConnection.Open(configFile, overrides, log: Log), TimeProvider.System.GetUtcNow()) { _overrides = overrides };
 
     /// <inheritdoc cref="IsReference"/>
     internal static PgClusterSession ReferenceTo(string configFile)
@@ -117,6 +119,20 @@ public sealed class PgClusterSession
         }
     }
 
+    /// <summary>Reads the configuration file again. Commands that are running keep their connection.</summary>
+    internal void Reopen()
+    {
+        lock (_gate)
+        {
+            if (_open)
+            {
+                var next = ClusterConnection.Open(ConfigFile, _overrides, log: Log);
+                _replaced.Add(_connection);
+                (_connection, _poolers, Origin) = (next, [.. next.PoolerNames], Origin with { Addresses = next.StateAddresses });
+            }
+        }
+    }
+
     /// <summary>Closes it; nothing happens when it is closed already.</summary>
     internal async ValueTask CloseAsync()
     {
@@ -130,7 +146,10 @@ public sealed class PgClusterSession
             _open = false;
         }
 
-        await _connection.DisposeAsync();
+        foreach (var connection in _replaced.Append(_connection))
+        {
+            await connection.DisposeAsync();
+        }
     }
 
     private static void Log(ClientLogLevel level, string text)

@@ -26,6 +26,9 @@ internal sealed record ClusterConfig
     /// <summary>The PgBouncers, in the order of the file.</summary>
     public ConfigList<PoolerConfig> Poolers { get; init; } = [];
 
+    /// <summary>The hosts that only vote.</summary>
+    public ConfigList<WitnessConfig> Witnesses { get; init; } = [];
+
     /// <summary>Who is told what happens.</summary>
     public ConfigList<NotificationConfig> Notifications { get; init; } = [];
 

@@ -23,6 +23,7 @@ internal static class ConfigRules
             .. EtcdPasswordHidden(config),
             .. NodesApart(config),
             .. Unique("poolers", config.Poolers.Select(pooler => pooler.Name)),
+            .. Unique("witnesses", config.Witnesses.Select(witness => witness.Name)),
             .. Unique("notifications", config.Notifications.Select(receiver => receiver.Name)),
             .. config.Notifications.SelectMany((receiver, i) => receiver.Check($"notifications[{i}]")),
             .. PgcmAddresses(config),

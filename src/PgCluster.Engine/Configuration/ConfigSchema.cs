@@ -76,6 +76,8 @@ internal static class ConfigSchema
                     + "cluster's hosts, are read-only. If empty, every certificate signed by the CA has full access." },
             { "data_loss_operators", CertificateNames, t => t.DataLossOperators, (t, v) => t with { DataLossOperators = v },
                 "Names from tls.operators that may also force a failover that can lose acknowledged commits, or restore the cluster." },
+            { "limit_proxies", TrueOrFalse, t => t.LimitProxies, (t, v) => t with { LimitProxies = v },
+                "Let the certificate of a pooler without a node only read the status and the logins. Requires tls.operators." },
         },
         new TableSection<PostgresConfig>("postgres",
             "Settings for all PostgreSQL servers of the cluster.",
@@ -372,6 +374,7 @@ internal static class ConfigSchema
             { "template_file", RequiredPath, p => p.TemplateFile, (p, v) => p with { TemplateFile = v },
                 "Template from which poolers.config_file is generated." },
         },
+        WitnessConfig.Section(),
         NotificationConfig.Section(),
     ];
 
@@ -396,6 +399,7 @@ internal static class ConfigSchema
         ["pacemaker"] = "resource poll_interval query_timeout command_timeout primary_xpath synchronous_xpath clear_lock_file",
         ["nodes"] = "name host port agent http pgcm data_directory log_file failure_domain weight no_failover",
         ["poolers"] = "name host port node keeper user password_file database socket_directory config_file template_file",
+        ["witnesses"] = "name host",
         ["notifications"] = "name type events nodes only_problems timeout url_file command server starttls from to user password_file",
     };
 

@@ -23,6 +23,9 @@ internal sealed record TlsConfig
     /// <summary>Those of <see cref="Operators"/> who may force a failover that can lose acknowledged commits.</summary>
     public ConfigList<string> DataLossOperators { get; init; } = [];
 
+    /// <summary>False gives the host of every pooler the privileges of a node.</summary>
+    public bool LimitProxies { get; init; }
+
     /// <summary>True when the three files are given: then listeners and calls use mutual TLS, and nothing goes without.</summary>
     public bool Enabled => CaFile.Length > 0;
 }

@@ -10,7 +10,7 @@ function Test-Bed {
 function Invoke-Scenario([string] $Name) {
     $folder = New-Item -ItemType Directory "$TestDrive/$Name"
     $record = Join-Path (New-Item -ItemType Directory -Force "$Repository/artifacts/test-results") "hosts-$Name.json"
-    $output = bash "$PSScriptRoot/bed.sh" $folder timeout 900 @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Workstation.ps1" $Name $record 2>&1
+    $output = bash "$PSScriptRoot/bed.sh" $folder timeout 1400 @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Workstation.ps1" $Name $record 2>&1
     if ($LASTEXITCODE) { throw ($output | Select-Object -Last 250 | Out-String) }
     Get-Content $record | ConvertFrom-Json
 }
@@ -22,4 +22,13 @@ function Assert-Undisturbed($Run) {
     $Run.Clients.Lost | Should -Be 0, 0, 0 -Because $because
     ($Run.Clients | Where-Object Name -NE $Run.Host).Errors | Should -BeNullOrEmpty -Because $because
     $Run.History + $Run.Journal -match '^takeover |Rewind|base backup' | Should -BeNullOrEmpty
+}
+
+# For a result of Measure-Task.
+function Assert-Task($Run) {
+    $because = $Run.History -join "`n"
+    $Run.Clients.Count | Should -BeGreaterThan 1
+    $Run.Clients.Lost -ne 0 | Should -BeNullOrEmpty -Because $because
+    ($Run.Clients | Where-Object Name -NE $Run.Stopped).Errors | Should -BeNullOrEmpty -Because $because
+    $Run.History -match '^takeover ' | Should -BeNullOrEmpty
 }

@@ -65,11 +65,14 @@ function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action) 
         $log = $writers[$client].StandardOutput.ReadToEnd() | ConvertFrom-Json
         $stored = [Collections.Generic.HashSet[long]]::new([long[]](psql -XAtc "SELECT id FROM writes WHERE writer = '$id-$client'" $anyUri))
         $times = $log.Times + [DateTimeOffset]::UtcNow.ToUnixTimeMilliseconds() / 1000
-        $resumed = 1..($log.Times.Count - 1) | Sort-Object { $times[$_] - $times[$_ - 1] } | Select-Object -Last 1
+        $resumed = 1
+        for ($i = 2; $i -lt $log.Times.Count; $i++) {
+            if ($times[$i] - $times[$i - 1] -gt $times[$resumed] - $times[$resumed - 1]) { $resumed = $i }
+        }
         [pscustomobject]@{
             Name       = $client
             Errors     = @($log.Errors | Select-Object -Unique)
-            Lost       = @($log.Ids | Where-Object { -not $stored.Contains($_) }).Count
+            Lost       = @([Linq.Enumerable]::Except([long[]]$log.Ids, $stored)).Count
             GapSeconds = $times[$resumed] - $times[$resumed - 1]
             ResumedAt  = $times[$resumed]
         }
@@ -100,6 +103,7 @@ function Measure-Reboot([string[]] $Names, [string] $Uri, [switch] $AsPrimary) {
     }
 }
 
+. "$PSScriptRoot/Tasks.ps1"
 $seen = [ordered]@{}
 try {
     . "$PSScriptRoot/$Scenario.ps1"

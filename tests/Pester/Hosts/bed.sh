@@ -1,5 +1,5 @@
 #!/bin/bash
-# bed.sh FOLDER COMMAND...: runs a command as root on a workstation (10.0.0.1) beside the Debian hosts pg01 to pg05 (10.0.0.11 to 15),
+# bed.sh FOLDER COMMAND...: runs a command as root on a workstation (10.0.0.1) beside the Debian hosts pg01 to pg07 (10.0.0.11 to 17),
 # which have systemd, sshd and apt. The command switches them on with "bed boot HOST..."; see bed. The network has no way out, the
 # hosts' disks are in memory, and every process ends with the command.
 set -euo pipefail
@@ -7,9 +7,10 @@ umask 022
 here=$(dirname "$(readlink -f "$0")")
 
 if [ $$ != 1 ]; then
-    BED_IMAGE=$(bash "$here/image.sh")
+    BED_TOOLS=$(bash "$here/image.sh" bookworm)/root
+    BED_IMAGE=$(bash "$here/image.sh" "${BED_RELEASE:-bookworm}")
     BED_CGROUP=$(findmnt --types cgroup2 --noheadings --first-only --output TARGET)/pgcluster-bed-$$
-    export BED_IMAGE BED_CGROUP
+    export BED_TOOLS BED_IMAGE BED_CGROUP
     mkdir "$BED_CGROUP"
     trap 'find "$BED_CGROUP" -depth -type d -delete' EXIT
     unshare --net --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"
@@ -23,7 +24,7 @@ mkdir -m 700 "$BED/desk"
 
 {
     echo '127.0.0.1 localhost'
-    for n in 1 2 3 4 5; do echo "10.0.0.1$n pg0$n"; done
+    for n in 1 2 3 4 5 6 7; do echo "10.0.0.1$n pg0$n"; done
 } >"$BED/hosts"
 mount --bind "$BED/hosts" /etc/hosts
 

@@ -1,28 +1,28 @@
 #!/bin/bash
-# Creates the root file system that the hosts of bed.sh share, and a package repository for their apt. Both are kept between runs;
-# remove the folder to get newer packages. Prints the folder.
+# image.sh RELEASE: creates the root file system that the hosts of bed.sh share, and a package repository for their apt. Both are kept
+# between runs; remove the folder to get newer packages. Prints the folder.
 set -euo pipefail
 
 cache=/var/cache/pgcluster-hosts
-image=$cache/bookworm-2
+image=$cache/$1-2
 mkdir -p $cache
 exec 9>$cache/lock
 flock 9
 
-if [ ! -d $image ]; then
+if [ ! -d "$image" ]; then
     new=$image.new
-    rm -rf $new
-    mkdir -p $new/repository
+    rm -rf "$new"
+    mkdir -p "$new"/repository
     debootstrap --variant=minbase \
         --include=systemd,systemd-sysv,systemd-container,dbus,libpam-systemd,openssh-server,ifupdown,iproute2,procps,sudo,ca-certificates \
-        bookworm $new/root
-    cp /etc/resolv.conf /etc/hosts $new/root/etc/
-    chroot $new/root sh -ec 'apt-get clean; apt-get update; apt-get install -y --download-only postgresql pgbouncer etcd-server etcd-client pgbackrest'
-    mv $new/root/var/cache/apt/archives/*.deb $new/repository
-    (cd $new/repository && dpkg-scanpackages . >Packages)
-    echo 'deb [trusted=yes] file:/opt/repository ./' >$new/root/etc/apt/sources.list
-    rm -rf $new/root/var/lib/apt/lists/* $new/root/etc/resolv.conf
-    mv $new $image
+        "$1" "$new"/root
+    cp /etc/resolv.conf /etc/hosts "$new"/root/etc/
+    chroot "$new"/root sh -ec 'apt-get clean; apt-get update; apt-get install -y --download-only postgresql pgbouncer etcd-server etcd-client pgbackrest'
+    mv "$new"/root/var/cache/apt/archives/*.deb "$new"/repository
+    (cd "$new"/repository && dpkg-scanpackages . >Packages)
+    echo 'deb [trusted=yes] file:/opt/repository ./' >"$new"/root/etc/apt/sources.list
+    rm -rf "$new"/root/var/lib/apt/lists/* "$new"/root/etc/resolv.conf
+    mv "$new" "$image"
 fi >&2
 
-echo $image
+echo "$image"

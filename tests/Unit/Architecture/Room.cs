@@ -21,6 +21,7 @@ sealed record Room(
     const string Adapters = "PgCluster.Adapters";
     const string Client = "PgCluster.Client";
     const string Handoff = "PgCluster.Handoff";
+    const string Hosts = "PgCluster.Hosts";
     const string Playground = "PgCluster.Playground";
 
     /// <summary>The outside world: whoever decides must not touch it.</summary>
@@ -46,12 +47,13 @@ sealed record Room(
         new(Client, Client, [Model, Core, Engine, Adapters, Switchover], [], [], [], ["System.Console"]),
         new(Switchover, Switchover, [Model, Core], ["Microsoft.Extensions.Logging.Abstractions", "Npgsql"], [], [], ["System.Console"]),
         new(Handoff, Handoff, [], ["Microsoft.Extensions.Logging.Abstractions"], [], [], ["System.Console"]),
+        new(Hosts, Hosts, [Model, Core, Engine, Adapters, Client], [], [], [], ["System.Console"]),
         new(Playground, Playground, [Model, Core, Engine, Adapters, Client], [], [], [], ["System.Console"]),
         new(
-            "PgCluster.Agent", "pgcluster", [Model, Core, Engine, Adapters, Client, Handoff, Playground],
+            "PgCluster.Agent", "pgcluster", [Model, Core, Engine, Adapters, Client, Handoff, Hosts, Playground],
             ["Grpc.AspNetCore.Server", "Grpc.HealthCheck", "System.CommandLine"], [], ["Microsoft.AspNetCore.App"], []),
         new(
-            "PgCluster.Cmdlets", "PgCluster.Cmdlets", [Model, Client, Playground], [], ["PowerShellStandard.Library"], [],
+            "PgCluster.Cmdlets", "PgCluster.Cmdlets", [Model, Client, Hosts, Playground], [], ["PowerShellStandard.Library"], [],
             ["System.Console"]),
     ];
 

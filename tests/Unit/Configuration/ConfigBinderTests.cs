@@ -249,7 +249,7 @@ public sealed class ConfigBinderTests
         "zzz = 1",
         "c.toml:2:1: unknown key \"zzz\"; expected one of [cluster], [etcd], [tls], [postgres], [agent], [proxy], [leader], [rejoin], "
             + "[backup], [failover], [health], [synchronous], [roles], [pacemaker], [patroni], [[nodes]], [[poolers]], "
-            + "[[notifications]]")]
+            + "[[witnesses]], [[notifications]]")]
     public void Tables_have_the_right_form(string line, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{line}"));
 

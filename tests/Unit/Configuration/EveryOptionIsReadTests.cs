@@ -128,6 +128,9 @@ public sealed class EveryOptionIsReadTests
         ["nodes.clone_from"] = ("true", ""),
         ["nodes.no_load_balance"] = ("true", ""),
         ["nodes.tags"] = ("[\"dc=east\"]", ""),
+        ["tls.limit_proxies"] = ("true", ""),
+        ["witnesses.name"] = ("\"third\"", ""),
+        ["witnesses.host"] = ("\"10.0.0.9\"", ""),
         ["notifications.name"] = ("\"chat\"", ""),
         ["notifications.type"] = ("\"slack\"", ""),
         ["notifications.events"] = ("[\"PoolerPaused\"]", ""),
@@ -183,6 +186,7 @@ public sealed class EveryOptionIsReadTests
     static readonly Dictionary<string, (string Key, string Value)[]> RequiredKeys = new()
     {
         ["nodes"] = [("name", "\"n\""), ("host", "\"h\""), ("agent", "\"h:1\""), ("http", "\"h:2\"")],
+        ["witnesses"] = [("name", "\"w\""), ("host", "\"10.0.0.8\"")],
         ["notifications"] = [("name", "\"n\""), ("url_file", "\"/url\"")],
         ["poolers"] = [("name", "\"p\""), ("host", "\"h\""), ("keeper", "\"h:3\"")],
     };
@@ -251,7 +255,10 @@ public sealed class EveryOptionIsReadTests
     [Fact]
     public void Every_property_of_the_configuration_is_an_option()
     {
-        var config = ConfigTexts.Load(ConfigTexts.ThreeNodes).Config with { Notifications = [new() { Name = "n" }] };
+        var config = ConfigTexts.Load(ConfigTexts.ThreeNodes).Config with
+        {
+            Notifications = [new() { Name = "n" }], Witnesses = [new("w", "10.0.0.8")],
+        };
         var properties = Leaves(config).Keys.Where(name => !name.Contains("[1]", StringComparison.Ordinal)).Order();
 
         Assert.Equal(ConfigSchema.Options.Select(option => PropertyPath(option.Path)).Order(), properties);
@@ -283,7 +290,7 @@ public sealed class EveryOptionIsReadTests
         var required = RequiredKeys.GetValueOrDefault(option.Section, []);
         // The other options of an all-or-nothing group need a value of this one also without the sample.
         var group = option is { Section: "etcd" or "patroni", Name: "user" or "password_file" or "cert_file" or "key_file" }
-            || (option.Section == "tls" && option.Name is not ("operators" or "data_loss_operators"));
+            || (option.Section == "tls" && option.Name is not ("operators" or "data_loss_operators" or "limit_proxies"));
         var standard = group ? "\"/other\"" : required.FirstOrDefault(key => key.Key == option.Name).Value;
         var own = withSample ? value : standard;
 
@@ -333,7 +340,7 @@ public sealed class EveryOptionIsReadTests
         return section switch
         {
             "cluster" => property,
-            "nodes" or "poolers" or "notifications" => $"{Capitalised(section)}[0].{property}",
+            "nodes" or "poolers" or "witnesses" or "notifications" => $"{Capitalised(section)}[0].{property}",
             _ => $"{Capitalised(section)}.{property}",
         };
     }
@@ -351,6 +358,7 @@ public sealed class EveryOptionIsReadTests
             {
                 ConfigList<NodeConfig> nodes => nodes.SelectMany((node, i) => Leaves(node, $"{prefix}Nodes[{i}].")),
                 ConfigList<PoolerConfig> poolers => poolers.SelectMany((pooler, i) => Leaves(pooler, $"{prefix}Poolers[{i}].")),
+                ConfigList<WitnessConfig> witnesses => witnesses.SelectMany((witness, i) => Leaves(witness, $"{prefix}Witnesses[{i}].")),
                 ConfigList<NotificationConfig> receivers =>
                     receivers.SelectMany((receiver, i) => Leaves(receiver, $"{prefix}Notifications[{i}].")),
                 not null when value.GetType().Name.EndsWith("Config", StringComparison.Ordinal) =>

@@ -2,6 +2,7 @@ using System.Text;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
+using PgCluster.Hosts;
 using PgCluster.Tests.Unit.Architecture;
 
 namespace PgCluster.Tests.Unit.Hosts;
@@ -15,10 +16,10 @@ public sealed class ClusterBlueprintTests
     public void Etcd_has_an_odd_number_of_members_and_every_node_a_pooler(int nodes, int members)
     {
         var config = Load(nodes, n => $"10.0.0.{n}");
-        var hosts = config.Nodes.Select(node => new HostRoles(config, node)).ToList();
+        var hosts = config.Nodes.Select(node => new HostRoles(config, node.Name)).ToList();
 
         Assert.Equal(members, hosts.Count(host => host.RunsEtcd));
-        Assert.All(hosts, host => Assert.Equal(host.Node.Name, host.Pooler?.Name));
+        Assert.All(hosts, host => Assert.Equal(host.Name, host.Pooler?.Name));
     }
 
     [Fact]
@@ -27,7 +28,7 @@ public sealed class ClusterBlueprintTests
         var config = Load(3, n => $"10.0.0.{n}");
         config = config with { Etcd = config.Etcd with { Endpoints = ["https://10.0.0.1:2379", "https://10.0.0.9:2379"] } };
 
-        Assert.DoesNotContain("etcd.service", new HostRoles(config, config.Nodes[0]).Units);
+        Assert.DoesNotContain("etcd.service", new HostRoles(config, "pg01").Units);
     }
 
     [Fact]
@@ -36,7 +37,7 @@ public sealed class ClusterBlueprintTests
         var config = Load(3, n => $"fd00::{n}");
 
         Assert.Contains(
-            "ETCD_LISTEN_PEER_URLS=https://[fd00::2]:2380\n", HostTexts.EtcdSettings(new(config, config.Nodes[1])),
+            "ETCD_LISTEN_PEER_URLS=https://[fd00::2]:2380\n", EtcdSettings.Create(new(config, "pg02")),
             StringComparison.Ordinal);
     }
 
@@ -56,7 +57,7 @@ public sealed class ClusterBlueprintTests
         var config = Load(3, n => $"10.0.0.{n}");
 
         Assert.Equal((NewClusterDefaults.Leader, NewClusterDefaults.Synchronous), (config.Leader, config.Synchronous));
-        Assert.Contains("\nETCD_PRE_VOTE=true\n", HostTexts.EtcdSettings(new(config, config.Nodes[0])), StringComparison.Ordinal);
+        Assert.Contains("\nETCD_PRE_VOTE=true\n", EtcdSettings.Create(new(config, "pg01")), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Rules;
+using PgCluster.Hosts;
 
 namespace PgCluster.Tests.Unit.Hosts;
 
@@ -39,8 +39,8 @@ public sealed class HostChecksTests
     [InlineData("port=22", "port=6432", "HostUnused")]
     [InlineData("port=22", "instance=15/main 5432", "HostUnused")]
     [InlineData("port=22", "instance=15/other 5433", "")]
-    [InlineData("port=22", "used=/etc/pgcluster/cluster.toml\nauthority=theirs", "HostUnused")]
-    [InlineData("port=22", "used=/etc/pgcluster/cluster.toml\nport=5432\nauthority=ours", "")]
+    [InlineData("port=22", "used=/etc/pgcluster/cluster.toml\ntls/ca.pem=dGhlaXJz", "HostUnused")]
+    [InlineData("port=22", "used=/etc/pgcluster/cluster.toml\nport=5432\ntls/ca.pem=b3Vycw==", "")]
     public void A_host_is_judged_by_its_survey(string line, string replacement, string failed)
     {
         var host = Survey("pg01", NewHost.Replace(line, replacement, StringComparison.Ordinal));

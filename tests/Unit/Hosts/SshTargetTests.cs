@@ -1,4 +1,4 @@
-using PgCluster.Engine.Rules;
+using PgCluster.Hosts;
 
 namespace PgCluster.Tests.Unit.Hosts;
 

@@ -85,4 +85,14 @@ public sealed class SettingsFileTests : ParserProperties
         AssertNoneOr<PgClusterException>(Record.Exception(() => SettingsFile.Parse(Damage(random, text))));
         return Task.CompletedTask;
     }
+
+    [Theory]
+    [InlineData("ssl_cert_file")]
+    [InlineData("archive_command")]
+    public void A_merge_keeps_the_certificate_and_the_archive_that_the_cluster_depends_on(string name)
+    {
+        Assert.True(SettingPolicy.IsMerged(name, new() { Name = "c" }));
+        Assert.False(SettingPolicy.IsMerged(
+            name, new() { Name = "c", Postgres = new() { CaFile = "/ca.pem" }, Backup = new() { Repository = "/backup" } }));
+    }
 }

@@ -41,7 +41,8 @@ internal static class AccessBypassCheckup
         }
         catch (Exception e) when (e is PgClusterException or FormatException)
         {
-            return true;
+            // A reader may see neither the stored rules nor the files, so this check has no result for it.
+            return e is not PgClusterException { Reason: Reason.AccessDenied };
         }
     }
 }

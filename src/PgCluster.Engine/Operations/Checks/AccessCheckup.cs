@@ -24,6 +24,14 @@ internal static class AccessCheckup
                     "list the certificate names of operators and their scripts in tls.operators on every host");
         }
 
+        if (CertificateRoles.AreApart(config) && !config.Tls.LimitProxies
+            && CertificateRoles.SeparatePoolers(config).Select(pooler => pooler.Name).ToArray() is [_, ..] proxies)
+        {
+            yield return new("ProxyPrivileges", CheckStatus.Warning,
+                $"the hosts of these poolers can run programs on every node: {string.Join(", ", proxies)}",
+                "run Update-PgCluster, or set tls.limit_proxies = true on every node");
+        }
+
         var elsewhere = config.Etcd.Endpoints.Where(endpoint => !HostPort.IsLoopback(new Uri(endpoint).IdnHost)).ToList();
         if (elsewhere.Find(endpoint => new Uri(endpoint).Scheme == Uri.UriSchemeHttp) is { } plain)
         {

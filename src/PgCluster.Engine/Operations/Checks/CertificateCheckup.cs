@@ -31,6 +31,11 @@ internal static class CertificateCheckup
                 "add a new CA to that file on every host, then issue each host a certificate from the new CA",
             _ => "renew the certificate (New-PgClusterCertificate -Force), replace the files, and reload PostgreSQL and PgBouncer",
         };
+        if (file is { Option: Postgres or PgBouncer or Etcd, Problem.Length: > 0 })
+        {
+            return new(Name, CheckStatus.Warning, $"could not read {subject} {host}: {file.Problem}", "run the check again");
+        }
+
         return file.Problem.Length > 0
             ? new(
                 Name, CheckStatus.Failed, $"{file.Option} of {host} cannot be used: {file.Problem}",

@@ -36,7 +36,8 @@ internal static class HostLossCheck
             down.Length > 0
                 ? new(Name, critical.Except(Critical(members)).Any() ? CheckStatus.Failed : CheckStatus.Warning,
                     $"{evidence}, but not {string.Join(", ", down.Select(member => $"{member.Name} at {member.Host}"))}",
-                    $"start that member; if its host is gone, run etcdctl member remove {down[0].Id}, and add a member on another host",
+                    "start that member; if its host is gone, replace it with Add-PgClusterNode -Install -Replace, "
+                        + $"or run etcdctl member remove {down[0].Id} and add another member",
                     Reason.StoreUnavailable)
             : critical.Length > 0 ? new(Name, CheckStatus.Warning, evidence, "run three or five members of etcd, each on its own host")
             : new(Name, CheckStatus.Passed, evidence),

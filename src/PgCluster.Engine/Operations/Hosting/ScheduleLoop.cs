@@ -77,7 +77,7 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
             return;
         }
 
-        var operation = Schedule.Create(cluster, due);
+        var operation = Schedule.Create(cluster with { Caller = due.Certificate }, due);
         var plan = await operation.PlanAsync(cancellationToken);
         if (plan.Refusal is { } refusal)
         {
@@ -115,6 +115,7 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
             NewPrimary = self,
             Why = Schedule.WhyOf(due) + (error is null ? "; there was nothing to do" : ""),
             Actor = due.Actor,
+            Certificate = due.Certificate,
             Steps = [],
             StartedAt = Time.GetUtcNow(),
             Error = error is null ? null : $"the scheduled {due.Kind} {(due.IsStarted ? "has no result" : "was skipped")}: {error}",

@@ -11,7 +11,7 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
     public override OperationPlan Decide(MembershipFacts facts) => CreatePlan(MembershipChecks.Add(facts, request), () =>
     {
         Step("member", $"add {request.Name} at {request.Host}:{request.Port} to the cluster", [request.Name], Options.LockTimeout,
-            WriteLocked("added", _ => MembershipChecks.RecordOf(request)), undo: ("revert the change", RevertAsync));
+            WriteLocked("added", Change), undo: ("revert the change", RevertAsync));
         AgentsStep("wait until every agent has loaded the new node list", facts.Config.Nodes);
         if (request.Wait)
         {
@@ -19,6 +19,10 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
                 request.Timeout, StreamAsync);
         }
     });
+
+    private MemberRecord Change(MemberRecord stored) => request.Relocates
+        ? stored with { Host = request.Host, Agent = request.Agent, Http = request.Http, By = request.Actor }
+        : MembershipChecks.RecordOf(request);
 
     private async Task<string> StreamAsync(CancellationToken cancellationToken)
     {

@@ -12,7 +12,9 @@ internal static class MembershipChecks
     {
         PreflightCheck[] checks =
         [
-            .. Common(facts), .. WellFormed(request), .. Free(facts.Config, request), .. Paths(facts.File, request),
+            .. Common(facts), .. WellFormed(request),
+            .. Free(request.Relocates ? facts.With(request.Name, new() { Removed = true }) : facts.Config, request),
+            .. Paths(facts.File, request),
             .. Rules(facts.Config, facts.With(request.Name, RecordOf(request)))
         ];
         return Plan(OperationKinds.AddNode, facts, checks);
@@ -270,6 +272,14 @@ internal static class MembershipChecks
             yield return new(
                 "PoolerBeside", CheckStatus.Warning, $"pooler {pooler.Name} runs on {name} and will no longer be paused in a failover",
                 "move its clients to another pooler, then stop it");
+        }
+
+        if (config.Node(name).Host is var host && !HostPort.IsLoopback(host)
+            && config.Etcd.Endpoints.Any(endpoint => new Uri(endpoint).DnsSafeHost == host))
+        {
+            yield return new(
+                "StoreBeside", CheckStatus.Warning, $"the host of {name} remains a member of etcd, and counts toward its quorum",
+                $"to remove the whole host, run Remove-PgClusterNode {name} -Uninstall");
         }
 
         if (!config.Nodes.Any(n => n.Name != name && !n.NoFailover) || config.Nodes.Count(n => n.Name != name) < 2)

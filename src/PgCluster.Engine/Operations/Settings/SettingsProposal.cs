@@ -35,7 +35,7 @@ internal sealed record SettingsProposal(
             Access = fallback.Access ?? (changesAccess ? AccessEdit.Import(primary, server, config) : null),
         };
         var lines = (file?.Settings?.Entries() ?? [])
-            .ToLookup(entry => request.Merge && entry.Scope == SettingValues.AllNodes && SettingPolicy.BelongsToHost(entry.Name));
+            .ToLookup(entry => request.Merge && entry.Scope == SettingValues.AllNodes && !SettingPolicy.IsMerged(entry.Name, config));
         var (skipped, applied) = (lines[true], lines[false]);
         var edits = file?.Settings is not null
             ? [.. applied.Select(entry => (entry.Scope, entry.Name, Value: (string?)entry.Value))]

@@ -10,6 +10,9 @@ internal enum CallerRole
     /// <summary>Sees the state of nodes, poolers, daemons and sessions.</summary>
     Reader,
 
+    /// <summary>The host of a pooler without a node, with <c>tls.limit_proxies</c>: also reads the logins for its pooler.</summary>
+    Proxy,
+
     /// <summary>A person or script of <c>tls.operators</c>: also changes the cluster, and sees query text.</summary>
     Operator,
 
@@ -62,13 +65,16 @@ internal static class CertificateRoles
             return CallerRole.Member;
         }
 
-        var members = config.Nodes.SelectMany(n => new[] { n.Name, n.Host, n.Agent.Host })
-            .Concat(config.Poolers.SelectMany(p => new[] { p.Name, p.Keeper.Host }));
-
-        // Every certificate may be good for the machine it is on: that says of nobody who he is.
-        return names.Where(n => !IsLoopback(n)).Intersect(members, StringComparer.OrdinalIgnoreCase).Any() ? CallerRole.Member
+        var isPooler = IsAmong(config.Poolers.SelectMany(p => new[] { p.Name, p.Keeper.Host }));
+        return IsAmong(config.Nodes.SelectMany(n => new[] { n.Name, n.Host, n.Agent.Host })) || (isPooler && !config.Tls.LimitProxies)
+                ? CallerRole.Member
             : names.Intersect(config.Tls.Operators, StringComparer.OrdinalIgnoreCase).Any() ? CallerRole.Operator
+            : isPooler ? CallerRole.Proxy
             : CallerRole.Reader;
+
+        // Any certificate may be valid for its own machine, so a loopback name identifies no host.
+        bool IsAmong(IEnumerable<string> hosts) =>
+            names.Where(n => !IsLoopback(n)).Intersect(hosts, StringComparer.OrdinalIgnoreCase).Any();
     }
 
     /// <summary>Whether a certificate with these names may give up acknowledged commits, in a forced failover or a restore.</summary>
@@ -79,6 +85,13 @@ internal static class CertificateRoles
     /// <param name="method">Service and method, as gRPC has it: <c>pgcluster.v1.NodeAgent/Promote</c>.</param>
     public static CallerRole Needed(string method) =>
         _forReaders.Contains(method) ? CallerRole.Reader : _forMembers.Contains(method) ? CallerRole.Member : CallerRole.Operator;
+
+    public static bool Allows(CallerRole role, string method) =>
+        role >= Needed(method) || (role == CallerRole.Proxy && method == ReadLogins);
+
+    /// <summary>The poolers that share no host with a node.</summary>
+    public static IEnumerable<PoolerConfig> SeparatePoolers(ClusterConfig config) => config.Poolers.Where(
+        p => p.Node.Length == 0 && !IsLoopback(p.Keeper.Host) && config.Nodes.All(node => node.Host != p.Keeper.Host));
 
     /// <summary>Whether a call may change something, so that it is worth a line in the log.</summary>
     public static bool Changes(string method) => !_forReaders.Contains(method) && !_looks.Contains(method);

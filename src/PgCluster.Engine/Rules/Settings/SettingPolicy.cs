@@ -1,3 +1,5 @@
+using PgCluster.Engine.Configuration;
+
 namespace PgCluster.Engine.Rules;
 
 /// <summary>Decides which settings the cluster may manage, and which values weaken its guarantees.</summary>
@@ -24,6 +26,14 @@ internal static class SettingPolicy
 
     /// <summary>True for the lines of one server's postgresql.conf that must not be copied to the other nodes.</summary>
     public static bool BelongsToHost(string name) => WhyRefused(name) is not null || HostSpecific.Contains(name);
+
+    /// <summary>False for a line of another server's file that would also replace this cluster's certificate or WAL archive.</summary>
+    public static bool IsMerged(string name, ClusterConfig config) => name switch
+    {
+        "ssl" or "ssl_cert_file" or "ssl_key_file" => config.Postgres.CaFile.Length == 0,
+        "archive_mode" or "archive_command" or "archive_library" or "restore_command" => !config.Backup.IsEnabled,
+        _ => !BelongsToHost(name),
+    };
 
     /// <summary>The consequence of a value that weakens a guarantee; null for other values.</summary>
     public static string? Risk(string name, string value) => (name, value) switch

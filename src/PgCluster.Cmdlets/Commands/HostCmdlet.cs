@@ -1,0 +1,48 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+using PgCluster.Hosts;
+
+namespace PgCluster.Commands;
+
+/// <summary>A cmdlet that changes a cluster's hosts over ssh, from the cluster directory.</summary>
+public abstract class HostCmdlet : MembershipCmdlet
+{
+    private RunspaceSessions _sessions = null!;
+    private string? _package;
+
+    /// <inheritdoc cref="NewPgClusterCommand.Package"/>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Package { get; set; }
+
+    /// <inheritdoc/>
+    protected override void PrepareBegin()
+    {
+        base.PrepareBegin();
+        _sessions = RunspaceSessions.Current;
+        _package = Package is null ? null : GetUnresolvedProviderPathFromPSPath(Package);
+    }
+
+    private protected HostRequest RequestFor(string[] excluded, string? folder = null) =>
+        new(folder ?? HostRequest.FolderOf(Session.ConfigFile), HostPackages.Choose(_package), Reason, Caller.Name) { Excluded = excluded };
+
+    /// <param name="action">The beginning of the title, which ends with the cluster.</param>
+    private protected async Task RunAsync(
+        CmdletPipeline pipeline, HostOperation operation, string action, CancellationToken cancellationToken,
+        bool isSevere = false, Func<object?>? result = null)
+    {
+        var plan = await operation.PlanAsync(cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"{action} cluster '{plan.Cluster}'")
+        {
+            IsResumable = true,
+            IsSevere = isSevere,
+            Result = report =>
+            {
+                // The sessions may have the hosts and certificates from before the operation.
+                _sessions.Open.Where(session => session.ConfigFile == operation.ConfigFile).ToList().ForEach(session => session.Reopen());
+                operation.Warnings.Select(check => check.InOneLine()).ToList().ForEach(pipeline.Warning);
+                return result?.Invoke() ?? report;
+            },
+        }.RunAsync(cancellationToken);
+    }
+}

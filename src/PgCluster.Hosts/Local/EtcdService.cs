@@ -1,0 +1,172 @@
+namespace PgCluster.Hosts;
+
+/// <summary>This host's member of etcd.</summary>
+internal sealed class EtcdService(HostPlan plan)
+{
+    /// <summary>The <see cref="PreflightCheck"/> that etcd has its declared members.</summary>
+    public const string MembersCheck = "StoreMembers";
+
+    private const string Unit = HostRoles.EtcdUnit;
+
+    // A transient unit, so that no later start can have --force-new-cluster.
+    private const string RebuildUnit = "pgcluster-rebuild-etcd.service";
+
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(1);
+
+    // etcd reads its own certificate for each connection, but the CA only when it starts.
+    private static readonly LoadedFiles Loaded = new(Unit, [EtcdSettings.File, EtcdSettings.Folder + "/ca.pem"]);
+
+    public static HostFile DropIn => HostFile.DropIn(Unit, HostTexts.EtcdUnit);
+
+    private static string Present => DurableFile.ReadOrEmpty(EtcdSettings.File);
+
+    private HostRoles Host => plan.Host;
+
+    private string DataDirectory => EtcdSettings.DataDirectory(Host.Config.Name);
+
+    private string Wanted =>
+        EtcdSettings.Complete(EtcdSettings.AreSet(Present) ? Present : EtcdSettings.Create(Host), plan.Order.RestrictsPeers);
+
+    public void PlanFirstSettings()
+    {
+        if (!Host.RunsEtcd || EtcdSettings.AreSet(Present))
+        {
+            return;
+        }
+
+        var etcd = Host.Config.Etcd;
+        if (!plan.Order.IsNewCluster)
+        {
+            plan.Checks.Add(new(MembersCheck, CheckStatus.Failed, $"etcd is not set up on {Host.Name}", "run Repair-PgCluster"));
+        }
+        else if (Host.EtcdMembers[Host.Name].Scheme != Uri.UriSchemeHttps || etcd.CaFile.Length == 0 || etcd.CertFile.Length == 0)
+        {
+            plan.Checks.Add(new("EtcdTls", CheckStatus.Failed, "etcd would accept clients without a certificate",
+                "use https endpoints and set etcd.ca_file, etcd.cert_file and etcd.key_file, or configure etcd manually",
+                Reason.InvalidConfiguration));
+        }
+
+        HostFile[] files =
+        [
+            .. plan.Order.Files.Count > 0
+                ? (HostFile[])[]
+                : [Copy(etcd.CaFile, "ca.pem"), Copy(etcd.CertFile, "host.pem"), Copy(etcd.KeyFile, "host.key")],
+            new(EtcdSettings.File, Wanted),
+        ];
+        plan.Add("etcd", $"write {string.Join(", ", files.Select(file => file.Path))}", async token =>
+        {
+            await plan.Systemd.ChangeAsync(["stop", Unit], token);
+            Array.ForEach(files, file => file.Write());
+            Loaded.Remember();
+        });
+
+        HostFile Copy(string file, string name) =>
+            new($"{EtcdSettings.Folder}/{name}", DurableFile.ReadOrEmpty(file, plan.Account), OsAccount.Find("etcd"));
+    }
+
+    public async Task PlanAsync(CancellationToken cancellationToken)
+    {
+        if (plan.Order.Task == HostTask.RestartEtcd)
+        {
+            if (Host.RunsEtcd && !Loaded.AreCurrent(path => path == EtcdSettings.File ? Wanted : plan.Wanted(path)))
+            {
+                plan.Add("etcd", "restart etcd with its new settings or CA", RestartAsync);
+            }
+        }
+        else if (!EtcdSettings.AreOf(Host.Config.Name, Wanted))
+        {
+            plan.Checks.Add(new(MembersCheck, CheckStatus.Failed, $"{EtcdSettings.File} on {Host.Name} does not use {DataDirectory}",
+                "remove that etcd from the host, or change its members with etcdctl", Reason.ForeignServer));
+        }
+        else if (plan.Order.Task == HostTask.JoinEtcd)
+        {
+            plan.Add("etcd", "start etcd as a new member", JoinAsync);
+        }
+        else if ((await HealthyAsync(cancellationToken)).Count == 0)
+        {
+            plan.Add("etcd", "restart etcd as the only member", RebuildAsync);
+        }
+    }
+
+    private async Task RestartAsync(CancellationToken cancellationToken)
+    {
+        var (count, isCareful) = (Host.EtcdMembers.Count, !plan.Order.IsUrgent);
+        if (isCareful && count > 2)
+        {
+            await UntilAsync(
+                healthy => healthy.Count(name => name != Host.Name) > count / 2,
+                "a restart of etcd would end its quorum; start the other members", cancellationToken);
+        }
+
+        await StartAsync(Wanted, cancellationToken);
+        await (isCareful ? UntilHealthyAsync(cancellationToken) : Task.CompletedTask);
+    }
+
+    private async Task JoinAsync(CancellationToken cancellationToken)
+    {
+        await plan.Systemd.ChangeAsync(["stop", Unit], cancellationToken);
+        await KeepDataAsync("mv", cancellationToken);
+        await StartAsync(EtcdSettings.WithInitialCluster(Wanted, plan.Order.InitialCluster, exists: true), cancellationToken);
+    }
+
+    private async Task RebuildAsync(CancellationToken cancellationToken)
+    {
+        await plan.TryAsync(new("systemctl", ["stop", RebuildUnit]), cancellationToken);
+        await plan.Systemd.ChangeAsync(["stop", Unit], cancellationToken);
+        await KeepDataAsync("cp -a", cancellationToken);
+        var alone = EtcdSettings.InitialCluster(Host.EtcdMembers.Where(member => member.Key == Host.Name));
+        new HostFile(EtcdSettings.File, EtcdSettings.WithInitialCluster(Wanted, alone, exists: false)).Write();
+        await plan.RunAsync(
+            new("systemd-run",
+                ["--collect", "--unit", RebuildUnit, "--uid=etcd", "-p", $"EnvironmentFile={EtcdSettings.File}", "etcd",
+                    "--force-new-cluster"]),
+            cancellationToken);
+        try
+        {
+            await UntilHealthyAsync(cancellationToken);
+        }
+        finally
+        {
+            await plan.TryAsync(new("systemctl", ["stop", RebuildUnit]), CancellationToken.None);
+        }
+
+        // If this member loses its data later, it must not start an etcd of its own.
+        await StartAsync(EtcdSettings.WithInitialCluster(Wanted, alone, exists: true), cancellationToken);
+        await UntilHealthyAsync(cancellationToken);
+    }
+
+    private Task KeepDataAsync(string command, CancellationToken cancellationToken) => !Directory.Exists(DataDirectory)
+        ? Task.CompletedTask
+        : plan.RunAsync(
+            new("env", [.. command.Split(' '), DataDirectory, Invariant($"{DataDirectory}.before-{plan.Time.GetUtcNow():yyyyMMddTHHmmss}")])
+            {
+                Account = HostPlan.AccountNamed("etcd"),
+            },
+            cancellationToken);
+
+    private async Task StartAsync(string settings, CancellationToken cancellationToken)
+    {
+        Loaded.Forget();
+        new HostFile(EtcdSettings.File, settings).Write();
+        DropIn.Write();
+        foreach (var command in (string[])["unmask", "enable", "restart"])
+        {
+            await plan.Systemd.ChangeAsync([command, Unit], cancellationToken);
+        }
+
+        Loaded.Remember();
+    }
+
+    private Task UntilHealthyAsync(CancellationToken cancellationToken) => UntilAsync(
+        healthy => healthy.Contains(Host.Name), "etcd has not become healthy; check journalctl -t etcd on that host", cancellationToken);
+
+    private Task UntilAsync(Func<IReadOnlyList<string>, bool> holds, string error, CancellationToken cancellationToken) =>
+        plan.Time.UntilAsync(
+        StartTimeout, async () => holds(await HealthyAsync(cancellationToken)) ? null : new(Reason.NoQuorum, error), cancellationToken);
+
+    private async Task<IReadOnlyList<string>> HealthyAsync(CancellationToken cancellationToken)
+    {
+        using var etcd = new EtcdAdministration(Host.Config, Path.GetDirectoryName(Host.Config.Etcd.CertFile)!, plan.Time);
+        return await etcd.HealthyAsync(Host.EtcdMembers, cancellationToken);
+    }
+}

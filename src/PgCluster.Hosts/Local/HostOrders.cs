@@ -1,0 +1,44 @@
+using System.Text.Json;
+
+namespace PgCluster.Hosts;
+
+/// <summary>Runs the orders of a workstation on this host, up to the first one that is refused.</summary>
+internal static class HostOrders
+{
+    /// <returns>One line of JSON with a <see cref="HostResult"/> for each order.</returns>
+    public static async Task<string> RunAsync(string json, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var results = new List<HostResult>();
+        foreach (var order in JsonSerializer.Deserialize(json, HostJson.Default.HostOrderArray) ?? [])
+        {
+            var document = new ConfigDocument(order.Config ?? DurableFile.ReadOrEmpty(HostTexts.ConfigFile), HostTexts.ConfigFile);
+            var plan = new HostPlan(new(document.Config, order.Name), order, time);
+            await FindChangesAsync(plan, cancellationToken);
+            results.Add(
+                new(plan.Checks, [.. plan.Changes.Select(c => c.Text)], order.Task == HostTask.Read ? [.. HostExport.Read(plan)] : []));
+            if (plan.IsRefused && !order.IsPreview)
+            {
+                break;
+            }
+
+            foreach (var change in order.IsPreview ? [] : plan.Changes)
+            {
+                await change.Run(cancellationToken);
+            }
+        }
+
+        return JsonSerializer.Serialize([.. results], HostJson.Default.HostResultArray);
+    }
+
+    private static Task FindChangesAsync(HostPlan plan, CancellationToken token) => plan.Order.Task switch
+    {
+        HostTask.Install => new PackageInstallation(plan).PlanAsync(token),
+        HostTask.Configure => new HostConfiguration(plan).PlanAsync(token),
+        HostTask.Credentials => new HostConfiguration(plan).PlanCredentialsAsync(token),
+        HostTask.JoinEtcd or HostTask.RestartEtcd or HostTask.RebuildEtcd => new EtcdService(plan).PlanAsync(token),
+        HostTask.Adopt or HostTask.CreateApplication or HostTask.ChangePasswords => new ServerLoginSetup(plan).PlanAsync(token),
+        HostTask.Admit or HostTask.Forget => new ServerAccessSetup(plan).PlanAsync(token),
+        HostTask.Stop or HostTask.Uninstall => new HostCleanup(plan).PlanAsync(token),
+        _ => Task.CompletedTask,
+    };
+}

@@ -1,0 +1,63 @@
+using PgCluster.Adapters.Postgres;
+
+namespace PgCluster.Hosts;
+
+/// <summary>Gives the services of this host their first settings and their units, and starts them.</summary>
+internal sealed class HostServices(HostPlan plan)
+{
+    private const string EnvironmentFile = HostTexts.Folder + "/environment";
+
+    private HostRoles Host => plan.Host;
+
+    public static IEnumerable<HostFile> DropIns(HostRoles host) => new[]
+    {
+        host.Node is null ? null : HostFile.DropIn(HostRoles.AgentUnit, HostTexts.AgentUnit(host.Node)),
+        host.Witness is null ? null : HostFile.DropIn(HostRoles.ObserverUnit, HostTexts.ObserverUnit(host.Name)),
+        host.RunsEtcd ? EtcdService.DropIn : null,
+        host.Pooler is null ? null : HostFile.DropIn(HostRoles.PoolerUnit, HostTexts.PoolerUnit),
+    }.OfType<HostFile>();
+
+    public async Task PlanAsync(CancellationToken cancellationToken)
+    {
+        if (Host.Node?.DataDirectory.Length == 0)
+        {
+            plan.Checks.Add(new("DataDirectory", CheckStatus.Failed, $"node {Host.Name} has no data_directory",
+                "set data_directory in its [[nodes]] entry", Reason.InvalidConfiguration));
+            return;
+        }
+
+        var earlier = plan.Changes.Count;
+        new EtcdService(plan).PlanFirstSettings();
+        await (Host.Pooler is { } pooler ? new PoolerFiles(plan, pooler).PlanFirstAsync(cancellationToken) : Task.CompletedTask);
+
+        // A host that has run a daemon keeps its log format.
+        var states = await Task.WhenAll(Host.Units.Select(unit => plan.Systemd.ShowAsync(unit, cancellationToken)));
+        var isNew = states[^1] is { IsEnabled: false, IsActive: false } && !File.Exists(EnvironmentFile);
+        plan.Write("units", DropIns(Host).Concat(isNew ? [new(EnvironmentFile, HostTexts.AgentEnvironment)] : []));
+
+        if (Host.Node is { } node && DebianCluster.Find(node.DataDirectory) is { } debian
+            && new DebianStarter(debian, plan.Systemd) is var starter && await starter.IsArmedAsync(cancellationToken))
+        {
+            plan.Add("disarm", $"mask {debian.Unit} and set its start.conf to manual; a running server keeps running", starter.DisarmAsync);
+        }
+
+        if (!plan.Order.KeepsStopped
+            && (plan.Changes.Count > earlier || !states.All(state => state is { IsEnabled: true, IsActive: true })))
+        {
+            plan.Add("services", $"enable and start {string.Join(", ", Host.Units)}", StartAsync);
+        }
+    }
+
+    private async Task StartAsync(CancellationToken cancellationToken)
+    {
+        // The proxy replaces PgBouncer's configuration by a new file in the same folder.
+        if (Host.Pooler is { } pooler)
+        {
+            plan.Account.Own(Path.GetDirectoryName(pooler.ConfigFile)!);
+        }
+
+        // Both commands also reload systemd's configuration.
+        await plan.Systemd.ChangeAsync(["unmask", .. Host.Units], cancellationToken);
+        await plan.Systemd.ChangeAsync(["enable", "--now", .. Host.Units], cancellationToken);
+    }
+}

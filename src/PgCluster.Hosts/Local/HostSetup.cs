@@ -1,0 +1,70 @@
+using PgCluster.Adapters.Backups;
+using PgCluster.Adapters.Hosts;
+
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// <c>pgcluster host setup</c> on a host whose packages and files an administrator has installed. It never stops or reloads a service
+/// that it has configured before.
+/// </summary>
+internal sealed class HostSetup(HostRoles host, bool followsLogins, string actor, TimeProvider time) : Operation(
+    time, StepTimeout, "", actor)
+{
+    private static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(5);
+
+    public async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        var plan =
+            new HostPlan(host, new(HostTask.Configure, host.Name, null) { IsNewCluster = true, FollowsLogins = followsLogins }, Time);
+        plan.Checks.Add(CheckSystem());
+        if (!plan.IsRefused)
+        {
+            var (etcd, tls) = (host.Config.Etcd, host.Config.Tls);
+            plan.Checks.Add(HostValidation.Files(
+                plan,
+                [etcd.CaFile, etcd.CertFile, etcd.KeyFile, tls.CaFile, tls.CertFile, tls.KeyFile, host.Config.Postgres.PasswordFile]));
+            await new HostServices(plan).PlanAsync(cancellationToken);
+        }
+
+        return CreatePlan(
+            new OperationPlan { Kind = OperationKinds.HostSetup, Cluster = host.Config.Name, Node = host.Name, Checks = plan.Checks },
+            () => plan.Changes.ForEach(change => Step(change.Name, change.Text, [host.Name], StepTimeout, async token =>
+            {
+                await change.Run(token);
+                return "";
+            })));
+    }
+
+    protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
+    {
+        var report = await base.RunStepsAsync(observer, cancellationToken);
+
+        // No step has an undo.
+        return report.Outcome == OperationOutcome.RolledBack ? report with { Outcome = OperationOutcome.NeedsOperator } : report;
+    }
+
+    // The host may have no etcd to record it in yet.
+    protected override Task RecordAsync(OperationReport report) => Task.CompletedTask;
+
+    private PreflightCheck CheckSystem()
+    {
+        (string Package, bool IsMissing)[] packages =
+        [
+            ("postgresql", OsAccount.Find("postgres") is null),
+            ("pgbouncer", host.Pooler is not null && !File.Exists(PoolerFiles.Program)),
+            ("etcd-server", host.RunsEtcd && OsAccount.Find("etcd") is null),
+            ("pgbackrest", host.Config.Backup.IsEnabled && !PgBackRest.IsInstalled),
+        ];
+        var missing = string.Join(' ', packages.Where(p => p.IsMissing).Select(p => p.Package));
+        return !OsAccount.IsRoot
+                ? new("Root", CheckStatus.Failed, "the setup needs root privileges to write to /etc and to start services",
+                    "run pgcluster host setup as root", Reason.AccessDenied)
+            : !Systemctl.IsRunning
+                ? new("Systemd", CheckStatus.Failed, "systemd is not running on this host", "set up the services manually",
+                    Reason.NotSupportedHere)
+            : missing.Length > 0
+                ? new("Packages", CheckStatus.Failed, $"required packages are not installed: {missing}", $"run apt install {missing}",
+                    Reason.MissingProgram)
+            : new("Packages", CheckStatus.Passed, "the required packages are installed");
+    }
+}

@@ -1,0 +1,29 @@
+using System.Security.Cryptography;
+using System.Text;
+
+namespace PgCluster.Hosts;
+
+/// <summary>Records which content of its files a service has loaded, so that an interrupted update still reloads it.</summary>
+internal sealed class LoadedFiles(string service, IEnumerable<string> paths)
+{
+    public const string Folder = "/var/lib/pgcluster-host";
+
+    /// <summary>The program's version, if a reload replaces the program.</summary>
+    public string Version { get; init; } = "";
+
+    private string Record => $"{Folder}/{service}";
+
+    /// <param name="wanted">The content that a file is to have.</param>
+    public bool AreCurrent(Func<string, string> wanted) =>
+        Digest(wanted) is var digest && digest == DurableFile.ReadOrEmpty(Record) && digest == Digest(OnDisk);
+
+    /// <summary>Called before the files are written: they may return to the recorded content, after the service loaded an edit.</summary>
+    public void Forget() => DurableFile.Delete(Record);
+
+    public void Remember() => new HostFile(Record, Digest(OnDisk)) { Mode = UnixFileMode.UserRead }.Write();
+
+    private static string OnDisk(string path) => DurableFile.ReadOrEmpty(path);
+
+    private string Digest(Func<string, string> content) =>
+        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\0', paths.Select(content).Append(Version)))));
+}

@@ -1,0 +1,90 @@
+using System.Text.RegularExpressions;
+using PgCluster.Adapters.PgBouncer;
+using PgCluster.Adapters.Postgres;
+
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// Prepares a running pooler with passwords in clear text to follow the server. With a verifier, PgBouncer can open server connections
+/// only after a client has logged in. So the user list changes during a pause, in which each role logs in once.
+/// </summary>
+internal sealed partial class PoolerConversion(HostPlan plan, PoolerConfig pooler)
+{
+    private const string LocalRule = "local all all scram-sha-256";
+
+    private readonly LocalServer _server = new(plan);
+    private readonly string _rules = ProductionTemplate.HbaFile(pooler);
+    private readonly string _users = ProductionTemplate.AuthFile(pooler);
+
+    /// <returns>False if following the server could refuse a client that the pooler admits now, or the reverse.</returns>
+    public async Task<bool> TryPlanAsync(CancellationToken cancellationToken)
+    {
+        var generated = HostTexts.PoolerAccess(plan.Host.Config) + LocalRule + "\n";
+        var logins = UserLine().Matches(Read(_users)).Select(line => (Role: Unquoted(line.Groups[1]), Secret: Unquoted(line.Groups[2])))
+            .ToList();
+        if (plan.Host.Node is null || !await _server.IsRunningAsync(cancellationToken)
+            || !GeneratedTemplate.Settings(generated).SetEquals(GeneratedTemplate.Settings(Read(_rules)).Append(LocalRule))
+            || (await _server.QueryAsync("SELECT rolname FROM pg_roles WHERE rolsuper OR rolreplication", cancellationToken))
+                .Split('\n').Append(pooler.User).Intersect(logins.Select(login => login.Role)).Any())
+        {
+            return false;
+        }
+
+        plan.Add("logins", $"let pooler {pooler.Name} follow the server's roles, databases and access rules", async token =>
+        {
+            new HostFile(_rules, generated, plan.Account).Write();
+            await ReplacePasswordsAsync(logins, token);
+            new HostFile(
+                ProductionTemplate.LoginsFile(pooler),
+                HostTexts.Lines("auth_type = hba", $"auth_file = {_users}", $"auth_hba_file = {_rules}"),
+                plan.Account).Write();
+        });
+        return true;
+    }
+
+    private async Task ReplacePasswordsAsync(List<(string Role, string Secret)> logins, CancellationToken cancellationToken)
+    {
+        var verifiers = new Dictionary<string, string>();
+        foreach (var (role, _) in logins)
+        {
+            verifiers[role] = await _server.VerifierAsync(role, cancellationToken);
+        }
+
+        var valid = logins.FindAll(login => ScramVerifier.Accepts(verifiers[login.Role], login.Secret) == true);
+        var lines = verifiers.Where(role => role.Value.Length > 0).Select(role => LoginFiles.UserLine(role.Key, role.Value));
+        await using var cluster = ClusterConnection.Open(HostTexts.ConfigFile);
+        var own = (await cluster.GetPoolersAsync(cancellationToken)).First(other => other.Name == pooler.Name);
+        var pause = await cluster.Poolers.SuspendAsync(own, "Update-PgCluster", null, null, cancellationToken);
+        try
+        {
+            new HostFile(_users, string.Concat(lines), plan.Account).Write();
+            await plan.RunAsync(Login(pooler.User, null, pooler.Database) with { Input = "RELOAD;" }, cancellationToken);
+            await Task.WhenAll(valid.Select(
+                login => plan.TryAsync(Login(login.Role, login.Secret, plan.Host.Config.Postgres.Database), cancellationToken)));
+        }
+        finally
+        {
+            await cluster.Poolers.ResumeAsync(own, pause.Id, CancellationToken.None);
+        }
+    }
+
+    // During a pause, a login may time out after its authentication.
+    private ProgramCommand Login(string role, string? password, string database) =>
+        new(_server.Program("psql"), ["-Xqw", "-h", pooler.SocketDirectory, "-p", Invariant($"{pooler.Port}")])
+        {
+            Account = plan.Account,
+            Input = "",
+            Environment = new Dictionary<string, string?>
+            {
+                ["PGUSER"] = role, ["PGPASSWORD"] = password, ["PGDATABASE"] = database, ["PGCONNECT_TIMEOUT"] = "3",
+            },
+        };
+
+    private string Read(string path) => DurableFile.ReadOrEmpty(path, plan.Account);
+
+    private static string Unquoted(Group text) => text.Value.Replace("\"\"", "\"", StringComparison.Ordinal);
+
+    [GeneratedRegex(
+        """ ^[ \t]* "((?:[^"\n]|"")*)" [ \t]+ "((?:[^"\n]|"")*)" """, RegexOptions.Multiline | RegexOptions.IgnorePatternWhitespace)]
+    private static partial Regex UserLine();
+}

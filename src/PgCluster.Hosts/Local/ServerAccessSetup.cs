@@ -1,0 +1,41 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Keeps the cluster's hosts in this server's pg_hba.conf, unless the agent manages that file.</summary>
+internal sealed class ServerAccessSetup(HostPlan plan)
+{
+    private ClusterConfig Config => plan.Host.Config;
+
+    public async Task PlanAsync(CancellationToken cancellationToken)
+    {
+        // A node without data gets the file with its base backup.
+        if (PostgresBinaries.ReadMajor(plan.Host.Node!.DataDirectory) is null)
+        {
+            return;
+        }
+
+        var server = new LocalServer(plan);
+        var path = await server.FindHbaFileAsync(cancellationToken);
+        if (DurableFile.ReadOrEmpty(path, plan.Account) is var text && !HbaEdit.IsManaged(text))
+        {
+            plan.Write("access", [new(path, Edit(text), plan.Account)]);
+            plan.Add("reload", "reload PostgreSQL", server.ReloadAsync);
+        }
+    }
+
+    private string Edit(string text)
+    {
+        if (plan.Order.Task == HostTask.Adopt)
+        {
+            string[] addresses = [.. Config.Nodes.Select(node => node.Host)];
+            return HbaEdit.Add(text, addresses.Append("127.0.0.1").SelectMany(OfMember), addresses.Select(NewServerAccess.OfPooler));
+        }
+
+        var (host, model) = (new HostRoles(Config, plan.Order.Subject), Config.Node(plan.Order.Model).Host);
+        return plan.Order.Task == HostTask.Forget ? HbaEdit.RemoveLike(text, model, host.Address)
+            : host.Node is null ? HbaEdit.Add(text, [], [NewServerAccess.OfPooler(host.Address)])
+            : HbaEdit.AddLike(text, model, host.Address) ?? HbaEdit.Add(
+                text, OfMember(host.Address), [NewServerAccess.OfPooler(host.Address)]);
+    }
+
+    private IEnumerable<string> OfMember(string address) => NewServerAccess.OfMember(Config.Postgres, address);
+}

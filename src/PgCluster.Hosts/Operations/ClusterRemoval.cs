@@ -1,0 +1,46 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Stops a cluster, and removes PgCluster from its hosts. The backups and the cluster directory always stay.</summary>
+internal sealed class ClusterRemoval(HostRequest request, bool removesData, TimeProvider time) : HostOperation(request, time)
+{
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (CheckDirectory())
+        {
+            // A host without a CA was never set up, or an earlier run has finished with it.
+            await Fleet.AddAllAsync([], cancellationToken);
+            Fleet.Hosts.RemoveAll(host => host.Obstacle is null && host.Survey.Pem("tls/ca.pem").Length == 0);
+            if (Pass(Fleet.Hosts.Select(Fleet.ObstacleOf)))
+            {
+                var previews = await Fleet.PreviewAsync(name => [UninstallOf(name)], cancellationToken);
+                Pass(previews.Values.SelectMany(results => results[0].Checks));
+            }
+        }
+
+        return CreatePlan(OperationKinds.Uninstall, null, AddSteps);
+    }
+
+    // etcd no longer exists.
+    protected override Task RecordAsync(OperationReport report) => Task.CompletedTask;
+
+    private void AddSteps()
+    {
+        Add("suspend", "disable automatic failover", [.. Fleet.Nodes.Where(n => n.Survey.Servers.Count > 0).Select(n => n.Name)],
+            token => ClusterConnection.OrNullAsync(
+                Tasks.UseAsync(cluster => cluster.SuspendAsync(TimeSpan.FromDays(1), "Remove-PgCluster", Actor, force: true, token))));
+
+        // The primary is first, so that the standbys and the archive get all of its WAL.
+        foreach (var host in Fleet.Hosts.Where(host => host.Survey.UsedPaths.Contains(HostTexts.ConfigFile)).Reverse())
+        {
+            AddEach("stop", "stop the daemons, PostgreSQL and PgBouncer", [host], name => Fleet.Order(HostTask.Stop, name));
+        }
+
+        Add("uninstall", $"remove PgCluster and etcd's data, and {(removesData ? "DELETE" : "keep")} the data directories", Fleet.Names,
+            token => Task.WhenAll(Fleet.Hosts.Select(host => host.UninstallAsync(UninstallOf(host.Name), token))));
+    }
+
+    private HostOrder UninstallOf(string name) => Fleet.Order(HostTask.Uninstall, name) with
+    {
+        RemovesData = removesData, KeepsSecrets = !removesData && Fleet.RolesOf(name).Node is not null,
+    };
+}

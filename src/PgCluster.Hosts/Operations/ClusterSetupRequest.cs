@@ -1,0 +1,39 @@
+namespace PgCluster.Hosts;
+
+/// <summary>The arguments of <c>New-PgCluster</c>.</summary>
+/// <param name="Nodes">Each as <see cref="SshTarget"/> reads it.</param>
+internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> Nodes, IReadOnlyList<string> AllowFrom, string Database)
+{
+    public string? Witness { get; init; }
+
+    public int? PostgresVersion { get; init; }
+
+    public bool Adopt { get; init; }
+
+    public string? BackupRepository { get; init; }
+
+    /// <summary>Further options of [backup], as they are typed. Files have their full paths on the workstation.</summary>
+    public IReadOnlyDictionary<string, string> BackupOptions { get; init; } = new Dictionary<string, string>();
+
+    public bool FromBackup { get; init; }
+
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
+    public void Verify()
+    {
+        var error = Array.Find([Name, Database], name => !SshTarget.IsName(name) || name == "pgbouncer") is { } odd
+                ? $"'{odd}' is not a valid cluster or database name; expected up to 63 letters, digits, '.', '-' and '_' "
+                    + "(pgbouncer is reserved)"
+            : AllowFrom.FirstOrDefault(network => HostPort.NetworkOf(network) is null) is { } wrong
+                ? $"'{wrong}' is not an address or a network; expected, for example, 10.0.0.0/24"
+            : Nodes.Count < (Witness is null ? 3 : 2)
+                ? $"at least 3 hosts are required for etcd to survive the loss of one, but {Nodes.Count} were given; "
+                    + "add hosts, or use two nodes and -Witness"
+            : BackupRepository is null && (FromBackup || BackupOptions.Count > 0)
+                ? "-FromBackup, -PassphraseFile and -BackupOption require -BackupRepository"
+            : null;
+        if (error is not null)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, error);
+        }
+    }
+}

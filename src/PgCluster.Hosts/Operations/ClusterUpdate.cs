@@ -1,0 +1,202 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Makes the hosts match the cluster directory.</summary>
+internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOperation(request, time)
+{
+    private Dictionary<string, HostResult[]> _previews = [];
+    private IReadOnlyList<string>? _outdatedUsers;
+    private bool _startsArchiving;
+    private bool _needsBackup;
+
+    protected bool HasExpired => Fleet.Hosts.Exists(host => host.HasExpiredCertificate);
+
+    /// <summary>True if etcd has no quorum while a member restarts.</summary>
+    protected bool IsQuorumFragile => Store.Members.Keys.Except(Fleet.Excluded).Count() - 1 <= Store.Members.Count / 2;
+
+    private IReadOnlyList<string> DueCertificates => field ??= Folder.Authorities.Due(Folder.Config);
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (CheckDirectory() && Pass(await Fleet.AddAllAsync([], cancellationToken)))
+        {
+            await InspectAsync(cancellationToken);
+            Pass(Fleet.Next.ArePasswordsPending || Folder.Authorities.ExpireSoon
+                ? FolderChecks.Failed(
+                    Folder.Authorities.ExpireSoon ? "a CA expires soon" : "the replacement of the passwords was interrupted",
+                    "run Update-PgCluster -NewCredentials") with { Status = CheckStatus.Warning }
+                : null);
+        }
+
+        return CreatePlan(OperationKinds.UpdateHosts, null, () =>
+        {
+            AddCertificateSteps();
+            AddHostSteps(everyHost: false);
+            AddVerify();
+        });
+    }
+
+    /// <summary>Finds the differences between the directory and the cluster.</summary>
+    protected async Task InspectAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await (Folder.Authorities.Exist ? InspectClusterAsync(cancellationToken) : Task.CompletedTask);
+        }
+        catch (PgClusterException) when (MayLackCertificates())
+        {
+            // The first steps need only ssh, and install valid certificates.
+        }
+
+        DraftLimits([]);
+        await DraftPassphraseAsync(cancellationToken);
+        if (Pass(RepositoryChecks.Shared(Folder.Config.Backup, [.. Fleet.Nodes.Select(node => node.Survey)])))
+        {
+            _previews = await Fleet.PreviewAsync(name => [.. UpdateOf(name), RestartOf(name)], cancellationToken);
+            Pass(_previews.Values.SelectMany(results => results).SelectMany(result => result.Checks));
+            Pass(_previews.Values.Any(results => results[^1].Changes.Count > 0) ? CheckEtcdRestart() : null);
+        }
+    }
+
+    protected PreflightCheck? CheckEtcdRestart() => !IsQuorumFragile ? null : new(
+        "StoreQuorum", CheckStatus.Warning, "etcd has no quorum while a member restarts, which can interrupt writes",
+        "if you can, first give etcd three running members");
+
+    /// <param name="everyHost">True if earlier steps change what the hosts need.</param>
+    protected void AddHostSteps(bool everyHost)
+    {
+        if (Store.ManagesUsers && (everyHost || _outdatedUsers is not []))
+        {
+            // Before the reloads, because a daemon or this workstation may need a new user.
+            Add("roles",
+                $"give {(_outdatedUsers is [_, ..] ? string.Join(", ", _outdatedUsers) : "each certificate")} the declared role in etcd",
+                null, token => Store.UpdateUsersAsync(enforces: false, token));
+        }
+
+        foreach (var host in Fleet.Hosts)
+        {
+            var changes = string.Join("; ", host.PackageChange.Concat(_previews[host.Name][..^1].SelectMany(result => result.Changes)));
+            if (changes.Length > 0 || everyHost || DueCertificates.Contains(host.Name))
+            {
+                Add("update", changes.Length > 0 ? changes : "copy the files, and reload the services", [host.Name],
+                    token => host.RunAsync(UpdateOf(host.Name), token));
+            }
+        }
+
+        foreach (var name in Fleet.Names.Intersect(Store.Members.Keys).Where(name => everyHost || _previews[name][^1].Changes.Count > 0))
+        {
+            Add("etcd", "restart etcd", [name],
+                token => Fleet[name].RunAsync([RestartOf(name) with { IsUrgent = IsQuorumFragile }], token));
+        }
+
+        if (Store.ManagesUsers && _outdatedUsers is null)
+        {
+            Add("enforce", "enable the authentication of etcd", null, token => Store.UpdateUsersAsync(enforces: true, token));
+        }
+
+        Add("archive", "set archive_timeout, and restart the servers with archive_mode", _startsArchiving ? null : [],
+            Tasks.EnableArchivingAsync);
+        Add("backup", "take the first backup", _needsBackup ? null : [], Tasks.BackUpAsync, UnlimitedTimeout);
+    }
+
+    private bool MayLackCertificates() =>
+        DueCertificates.Contains(Folder.Operator) || !Folder.HasOwnCertificates || Fleet.Next.ArePasswordsPending
+        || (DueCertificates.Contains(StoreAccess.Root) && Directory.Exists(Folder.Authorities.RootFolder))
+        || Folder.Authorities.ExpireSoon || HasExpired;
+
+    private void AddCertificateSteps()
+    {
+        string[] changes =
+        [
+            .. Folder.Unsaved.Select(file => $"write {file}"),
+            .. DueCertificates.Count > 0 ? [$"issue certificates for {string.Join(", ", DueCertificates)}"] : (string[])[],
+            .. Folder.HasOwnCertificates ? (string[])[] : [$"use the certificates of {Folder.Operator}"],
+        ];
+        if (changes.Length > 0)
+        {
+            AddSave(string.Join("; ", changes));
+        }
+
+        // A daemon can be reloaded only while etcd works, which may need new certificates on all hosts.
+        AddEach("certificates", "copy the certificates, and reload PostgreSQL and PgBouncer",
+            Fleet.Hosts.FindAll(host => host.HasExpiredCertificate || DueCertificates.Any(holder => holder.Split('@')[^1] == host.Name)),
+            name => Fleet.Order(HostTask.Credentials, name));
+    }
+
+    private async Task InspectClusterAsync(CancellationToken cancellationToken)
+    {
+        await ObserveAsync([], cancellationToken);
+        DraftLimits(await Store.ListAsync(StoreKeys.Health, cancellationToken));
+        if (!await Store.HasMembersAsync(Store.Members, cancellationToken) || Store.Members.Keys.Intersect(Fleet.WithoutEtcdData).Any())
+        {
+            Pass(new PreflightCheck(EtcdService.MembersCheck, CheckStatus.Failed,
+                "the members of etcd differ from etcd.endpoints, or one has lost its data",
+                "correct that option, or run Repair-PgCluster"));
+        }
+
+        Pass(EtcdPlacement.After(Folder.Config, [], Fleet.Excluded).Keys.Except(Store.Members.Keys).Select(name => new PreflightCheck(
+            EtcdService.MembersCheck, CheckStatus.Warning, $"etcd needs a member on {name}", "run Repair-PgCluster")));
+        if (Store.ManagesUsers && await Store.AreRolesEnforcedAsync(cancellationToken))
+        {
+            _outdatedUsers = await Store.OutdatedUsersAsync(cancellationToken);
+        }
+
+        if (Folder.Config.Backup is { IsEnabled: true, ReadOnly: false } backup
+            && Fleet.Nodes.Any(node => node.Survey.Servers.Any(server => server.IsPrimary)))
+        {
+            _startsArchiving = Fleet.Nodes.Any(node => node.Survey.HasArchivingOff);
+            _needsBackup = backup.FullInterval > TimeSpan.Zero && (_startsArchiving || !await Store.HasBackupAsync(cancellationToken));
+        }
+    }
+
+    /// <summary>Gives a directory of version 0.2.0 the limits of a new one. Its other certificates keep their job.</summary>
+    private void DraftLimits(string[] observers)
+    {
+        if (CertificateRoles.SeparatePoolers(Folder.Config).Any() && !Folder.Document.Has("tls", "limit_proxies"))
+        {
+            Folder.Document = Folder.Document.Set("tls", "limit_proxies", "true");
+        }
+
+        var known = StoreAccess.Users(Folder.Config, Folder.Readers).Keys;
+        if (Folder.Read(Folder.ReadersFile).Length == 0)
+        {
+            Folder.Readers = Folder.Authorities.EtcdClients.Except(known).Where(name => Folder.TargetOf(name) is null)
+                .ToDictionary(name => name, name => observers.Contains(name) ? CredentialRole.Observer : CredentialRole.Reader);
+        }
+
+        Pass(observers.Except([.. known, .. Folder.Readers.Keys]).Select(name => new PreflightCheck(
+            "StoreRoles", CheckStatus.Warning, $"the observer {name} has no role in etcd, and may lose its vote",
+            $"run Export-PgClusterCredential {name} -Role Observer afterwards")));
+    }
+
+    /// <summary>Takes a missing passphrase from a host, or creates one for a new repository.</summary>
+    private async Task DraftPassphraseAsync(CancellationToken cancellationToken)
+    {
+        if (Folder.Config.Backup is not { IsEnabled: true } backup || Fleet.Nodes.Count == 0)
+        {
+            return;
+        }
+
+        var stanza = Fleet.Nodes[^1].Survey.StanzaInfo;
+        var file = Folder.NameOf(backup.PassphraseFile) is { } name ? Folder.In(name) : null;
+        if (file is not null && Folder.Read(file).Length == 0)
+        {
+            var present = await Task.WhenAll(
+                Fleet.Nodes.Select(node => node.PreviewAsync([Fleet.Order(HostTask.Read, node.Name)], cancellationToken)));
+            var found = present.SelectMany(results => results[0].Files).FirstOrDefault(f => Folder.NameOf(f.Path) == Folder.NameOf(file));
+            if (found is not null || (stanza.Length == 0 && !backup.ReadOnly))
+            {
+                Folder.Draft(file, found?.Content ?? ClusterFolder.NewSecret() + "\n");
+                Pass(RepositoryChecks.KeepPassphrase(file));
+            }
+        }
+
+        Pass(file is null
+            && backup.PassphraseFile.Length > 0 ? null : RepositoryChecks.Passphrase(stanza, file is null ? "" : Folder.Read(file)));
+    }
+
+    // The poolers of an adopted cluster admit networks that its servers may not.
+    private HostOrder[] UpdateOf(string name) =>
+        [.. Fleet.UpdateOf(name).Select(order => order with { FollowsLogins = Folder.Config.Postgres.User != ClusterBlueprint.AgentRole })];
+
+    private HostOrder RestartOf(string name) => Fleet.Order(HostTask.RestartEtcd, name) with { RestrictsPeers = true };
+}

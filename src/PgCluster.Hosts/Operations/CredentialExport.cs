@@ -1,0 +1,98 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Issues certificates with a role, and writes a directory with which their holder connects. It has no key of a CA.</summary>
+internal sealed class CredentialExport(HostRequest request, string name, CredentialRole role, string path, TimeProvider time)
+    : HostOperation(request, time)
+{
+    private CertificateHolder _holder = null!;
+
+    /// <summary>An address for which the certificate is also a server's, as an observer needs it for its metrics.</summary>
+    public string? Address { get; init; }
+
+    /// <summary>Null until the directory is written.</summary>
+    public ClusterCredential? Result { get; private set; }
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (CheckDirectory() && Pass(CheckArguments()) && await CheckClusterAsync(cancellationToken))
+        {
+            if (role == CredentialRole.Operator)
+            {
+                Folder.Document = Folder.Document.Set("tls", "operators", ConfigDocument.List(Folder.Config.Tls.Operators.Union([name])));
+            }
+            else if (role != CredentialRole.Proxy)
+            {
+                Folder.Readers = new(Folder.Readers) { [name] = role };
+            }
+
+            _holder = Folder.Authorities.HolderOf(Folder.Config, Address is null ? name : $"{name}={Address}");
+        }
+
+        return CreatePlan(OperationKinds.ExportCredential, null, () =>
+        {
+            AddSave($"record {name} as {role} in {Folder.Path}");
+            AddUsers(enforces: false);
+            AddRollout(Fleet.Names);
+            Add("export", $"write {path}, and connect with it", null, ExportAsync);
+        });
+    }
+
+    private IEnumerable<PreflightCheck> CheckArguments()
+    {
+        var users = StoreAccess.Users(Folder.Config, Folder.Readers);
+        var known = users.Keys.FirstOrDefault(user => user.Equals(name, StringComparison.OrdinalIgnoreCase));
+        var isHost = Folder.TargetOf(name) is not null || Folder.Hosts.Any(host => host.Name == name || host.Address == name);
+        if (isHost || StoreAccess.Reserved.Contains(name, StringComparer.OrdinalIgnoreCase))
+        {
+            yield return Failed($"the name {name} is reserved, or belongs to a host", "choose another name");
+        }
+        else if (known is not null && (known, users[known]) != (name, role))
+        {
+            yield return Failed($"{known} already has the role {users[known]}", $"use {known} -Role {users[known]}, or another name");
+        }
+
+        if (!SshTarget.IsName(name.Replace('@', '_')) || (Address is not null && role != CredentialRole.Observer))
+        {
+            yield return Failed($"'{name}' is not a valid name, or the role has no address",
+                "use letters, digits and . - _ @; only an observer has -Address");
+        }
+
+        if (role == CredentialRole.Proxy && known is null)
+        {
+            yield return Failed($"no pooler without a node is named {name}", "add it to cluster.toml, and run Update-PgCluster");
+        }
+
+        string[] entries = Directory.Exists(path) ? Directory.GetFiles(path, "*", SearchOption.AllDirectories) : [];
+        var holder = PemText.Read(PrivateFiles.Read(path, "tls", "host.pem"))?.Names[0];
+        if (File.Exists(path) || entries.Any(file => Path.GetFileName(file) == "ca.key") || (entries.Length > 0 && holder != name))
+        {
+            yield return Failed($"{path} is not empty, and is not an earlier export for {name}", "choose another directory with -Path");
+        }
+
+        static PreflightCheck Failed(string evidence, string remedy) =>
+            new("WellFormed", CheckStatus.Failed, evidence, remedy, Reason.InvalidArgument);
+    }
+
+    private async Task<bool> CheckClusterAsync(CancellationToken token) => role == CredentialRole.Operator
+        ? Pass(await Fleet.AddAllAsync([], token)) && await ObserveAsync([], token) && await ValidateAsync(token)
+        : Store.ManagesUsers && await Store.AreRolesEnforcedAsync(token) ? await ObserveAsync([], token)
+        : Pass(new PreflightCheck(
+            "StoreRoles", CheckStatus.Failed, "etcd would not limit this certificate to its role", "run Update-PgCluster first"));
+
+    private async Task<string> ExportAsync(CancellationToken cancellationToken)
+    {
+        var (expiresAt, file) = (Folder.Authorities.Issue(Folder.Config, _holder), Path.Combine(path, "cluster.toml"));
+        PrivateFiles.CreateDirectory(path);
+
+        // The certificate is first, because a repeated run recognizes the directory by it.
+        Folder.Authorities.FilesOf(name, path).OrderBy(copy => Path.GetFileName(copy.Path) != "host.pem").ToList()
+            .ForEach(copy => PrivateFiles.Write(copy.Path, copy.Content));
+        PrivateFiles.Write(Path.Combine(path, "pgpass"),
+            role == CredentialRole.Operator ? ClusterFolder.PasswordsForHosts(Folder.Read(Folder.PasswordFile)).Content : "");
+        PrivateFiles.Write(file, Folder.Document.Text);
+        await using var cluster = ClusterConnection.Open(file);
+        await cluster.IsInitializedAsync(cancellationToken);
+        Result = new(Folder.Config.Name, name, role, file, expiresAt);
+        return $"exported {Result}";
+    }
+}

@@ -1,0 +1,202 @@
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// Replaces both CAs and the agents' passwords. The hosts first trust both CAs, then present new certificates, and then trust only the new
+/// CAs. The passwords are last, because the old certificates would give access to them.
+/// </summary>
+/// <param name="sources">If the directory is lost: ssh destinations, the first of which is a node.</param>
+internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<string> sources, TimeProvider time) : ClusterUpdate(
+    request, time)
+{
+    // For the standbys to begin waiting, so that they store the passwords even if this process ends.
+    private static readonly TimeSpan StandbyHeadStart = TimeSpan.FromSeconds(2);
+
+    private bool _arePasswordsWrong;
+
+    /// <summary>Asks the operator whether to continue.</summary>
+    public required Func<string, Task<bool>> Confirm { get; init; }
+
+    private NextCredentials Next => Fleet.Next;
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        await (sources.Count > 0 ? RecoverDirectoryAsync(cancellationToken) : Task.CompletedTask);
+        if (Pass(FolderChecks.Layout(Folder)) && Pass(await Fleet.AddAllAsync([], cancellationToken))
+            && Pass([.. Check(), CheckEtcdRestart()]))
+        {
+            Fleet.SendsPasswords = false;
+            _arePasswordsWrong = await ArePasswordsWrongAsync(cancellationToken);
+            await InspectAsync(cancellationToken);
+        }
+
+        return CreatePlan(OperationKinds.NewCredentials, null, AddSteps);
+    }
+
+    private async Task RecoverDirectoryAsync(CancellationToken cancellationToken)
+    {
+        var hosts = await Task.WhenAll(sources.Select(SshTarget.Parse).ToList().Select(async target =>
+        {
+            var host = await Fleet.SurveyAsync(target, HostScripts.Survey([]), cancellationToken);
+            var name = host.Obstacle is { } obstacle ? throw new PgClusterException(obstacle.Reason, obstacle.InOneLine())
+                : host.CertifiedName
+                ?? throw new PgClusterException(Reason.InvalidArgument, $"{target.Destination} is not a host of a cluster; name another");
+            return await Fleet.SurveyAsync(target with { Name = name }, HostScripts.Survey([]), cancellationToken);
+        }));
+        Folder.Remember(hosts.Select(host => host.Survey.Target));
+        foreach (var file in Folder.HasConfig ? [] : await hosts[0].ReadFilesAsync(cancellationToken))
+        {
+            if (file.Path == HostTexts.ConfigFile)
+            {
+                Folder.Document = new(file.Content, Folder.ConfigFile);
+            }
+            else if (Folder.NameOf(file.Path) is { } name)
+            {
+                Folder.Draft(Folder.In(name), file.Content);
+            }
+        }
+
+        Pass(Fleet.Known(hosts[0].Name).Node is null ? FolderChecks.Failed($"{hosts[0].Name} is not a node", "name a node first") : null);
+    }
+
+    private IEnumerable<PreflightCheck> Check()
+    {
+        if (!Store.ManagesUsers)
+        {
+            yield return FolderChecks.Failed("PgCluster does not manage the users of this etcd", "replace the CAs manually");
+        }
+
+        foreach (var name in HostRoles.All(Folder.Config).Select(host => host.Name).Except([.. Fleet.Names, .. Fleet.Excluded]))
+        {
+            yield return FolderChecks.Failed($"pooler {name} has no ssh destination, and would lose its access",
+                $"add it to the file ssh-targets or to -FromHost; or use -ExcludeNode {name}, and export a new credential for it");
+        }
+
+        foreach (var node in Fleet.Nodes.Where(node => node.Survey.IsDelayedStandby))
+        {
+            yield return new("AgentPasswords", CheckStatus.Failed, $"{node.Name} would replay the new passwords late",
+                "reset its recovery_min_apply_delay until they are replaced");
+        }
+
+        // With expired certificates or outdated passwords, the servers may start only after the first steps.
+        if (!HasExpired && !IsQuorumFragile && !Next.ArePasswordsPending
+            && RunningServerChecks.OneCluster([.. Fleet.Nodes.Select(node => node.Survey)]).First() is { Status: CheckStatus.Failed } down)
+        {
+            yield return down with { Remedy = "start the primary and all standbys, which must get the new passwords" };
+        }
+
+        yield return new("OtherCredentials", CheckStatus.Warning,
+            "exported credentials and excluded hosts lose their access; the passwords of applications and the backup passphrase stay",
+            $"export the credentials again, change the applications' passwords, and give the applications the new {Folder.CaFile}");
+    }
+
+    private async Task<bool> ArePasswordsWrongAsync(CancellationToken cancellationToken)
+    {
+        if (HasExpired || Next.ArePasswordsPending || Fleet.Nodes is not [.., { Survey.Servers: [{ IsPrimary: true }] } primary])
+        {
+            return false;
+        }
+
+        var order =
+            Fleet.Order(HostTask.ChangePasswords, primary.Name) with { Passwords = Next.Roles.ToDictionary(r => r, Folder.PasswordOf) };
+        return (await primary.PreviewAsync([order], cancellationToken))[0].Checks.Count > 0;
+    }
+
+    private void AddSteps()
+    {
+        // An agent must be able to log in after its reload.
+        Add("logins", "set interim passwords, because the primary does not accept those of the directory", _arePasswordsWrong ? null : [],
+            token => ChangePasswordsAsync(ClusterFolder.NewPasswords(Next.Roles), token));
+        if (!Next.AreCertificatesDistributed)
+        {
+            AddDistributionSteps();
+        }
+
+        Add("accept", $"replace the CAs in {Folder.Path}", null, token => Task.Run(() =>
+        {
+            Folder.Readers = [];
+            Folder.Save();
+            Next.AcceptAuthorities();
+        }, token));
+        AddHostSteps(everyHost: true);
+        Add("passwords", "change the passwords of the agents and of replication", [.. Fleet.Nodes.Select(n => n.Name)],
+            token => ChangePasswordsAsync(Next.PasswordText, token));
+        AddVerify();
+        Add("finish", "record that the replacement is complete", null, token => Task.Run(Next.Finish, token));
+    }
+
+    private void AddDistributionSteps()
+    {
+        Add("authorities", "create two CAs, their certificates, and passwords", null, token => Task.Run(CreateAuthorities, token));
+        AddEach("trust", "trust the old and the new CAs", Fleet.Hosts, name => OrderOf(name, withCertificates: false));
+        foreach (var name in Fleet.Names.Intersect(Store.Members.Keys))
+        {
+            Add("etcd", "restart etcd with both CAs", [name], token => Fleet[name].RunAsync(
+                [Fleet.Order(HostTask.RestartEtcd, name) with { Files = [], IsUrgent = HasExpired || IsQuorumFragile }], token));
+        }
+
+        Add("applications", "wait until the applications trust the new CA, which the lost key cannot sign", Folder.Authorities.Exist
+            ? []
+            : null,
+            _ => ConfirmTrustAsync(), UnlimitedTimeout);
+        AddEach("certificates", "present certificates of the new CAs", Fleet.Hosts, name => OrderOf(name, withCertificates: true));
+    }
+
+    private async Task ConfirmTrustAsync()
+    {
+        if (!await Confirm($"Applications that verify the poolers need {Folder.CaFile} now, which has the old and the new CA."))
+        {
+            throw new PgClusterException(Reason.Cancelled, $"give {Folder.CaFile} to the applications");
+        }
+    }
+
+    private void CreateAuthorities()
+    {
+        Folder.Save();
+        Next.Create();
+        foreach (var (authority, use) in ClusterAuthorities.All)
+        {
+            PrivateFiles.Write(
+                Folder.In(use, "ca.pem"),
+                PemText.Union(Fleet.Hosts[0].Survey.Pem($"{use}/ca.pem"), Next.Authorities.Certificate(authority)));
+        }
+    }
+
+    private HostOrder OrderOf(string name, bool withCertificates) => Fleet.Order(HostTask.Credentials, name) with
+    {
+        Files =
+        [
+            .. from file in Next.Authorities.FilesOf(Fleet.RolesOf(name))
+               let isAuthority = file.Path.EndsWith("/ca.pem", StringComparison.Ordinal)
+               where isAuthority || withCertificates
+               select isAuthority
+                   ? file with { Content = PemText.Union(Fleet[name].Survey.Pem($"{file.Path.Split('/')[^2]}/ca.pem"), file.Content) }
+                   : file,
+        ],
+    };
+
+    /// <param name="lines">The new lines of the password file.</param>
+    private async Task ChangePasswordsAsync(string lines, CancellationToken cancellationToken)
+    {
+        // An interrupted run may have left an agent without a valid password, so only the hosts are asked.
+        HostSurvey[] nodes = [];
+        await Time.UntilAsync(TimeSpan.FromMinutes(2), async () =>
+        {
+            nodes = await Task.WhenAll(Fleet.Nodes.Select(async n => (await Fleet.SurveyAsync(n.Survey.Target, cancellationToken)).Survey));
+            return RunningServerChecks.OneCluster(nodes).First() is { Status: CheckStatus.Failed } check
+                ? new(check.Reason, check.Evidence)
+                : null;
+        }, cancellationToken);
+        var text = lines + ClusterFolder.WithoutRoles(Folder.Read(Folder.PasswordFile), Next.Roles);
+        await Task.WhenAll(nodes.Select(async node =>
+        {
+            await Task.Delay(node.Servers[0].IsPrimary ? StandbyHeadStart : TimeSpan.Zero, Time, cancellationToken);
+            var order = Fleet.Order(HostTask.ChangePasswords, node.Name) with
+            {
+                Passwords = PasswordFile.Logins(lines.Split('\n')).ToDictionary(), Files = [ClusterFolder.PasswordsForHosts(text)],
+            };
+            await Fleet[node.Name].RunAsync([order], cancellationToken);
+        }));
+        Folder.Draft(Folder.PasswordFile, text);
+        Folder.Save();
+    }
+}

@@ -1,0 +1,138 @@
+namespace PgCluster.Hosts;
+
+/// <summary>A host that leaves the cluster.</summary>
+/// <param name="Roles">Null if an earlier run has removed it from the configuration.</param>
+/// <param name="Host">Null if it is down, or no longer has the cluster's files.</param>
+internal sealed record Departure(string Name, HostRoles? Roles, ManagedHost? Host);
+
+/// <summary>An operation that adds or removes whole hosts.</summary>
+internal abstract class HostListOperation(HostRequest request, TimeProvider time) : HostOperation(request, time)
+{
+    /// <summary>The nodes that the cluster has at the time of the plan.</summary>
+    protected IReadOnlyList<ClusterNode> Running { get; private set; } = [];
+
+    protected async Task<bool> ReadClusterAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Store.ReadMembershipAsync(cancellationToken);
+            Running = await Tasks.UseAsync(cluster => cluster.GetNodesAsync(cancellationToken));
+            return true;
+        }
+        catch (PgClusterException e) when (e.Reason is Reason.NoQuorum or Reason.StoreUnavailable)
+        {
+            return Pass(new PreflightCheck("StoreQuorum", CheckStatus.Failed, e.Message,
+                "start the members of etcd; if most of them are lost, run Repair-PgCluster first", e.Reason));
+        }
+    }
+
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
+    protected async Task<Departure> FindAsync(string name, CancellationToken cancellationToken)
+    {
+        var roles = HostRoles.Find(Folder.Config, name);
+        var target = (roles is null ? Folder.TargetOf(name) : null) ?? Folder.TargetOf(Fleet.Known(name));
+        var host = await Fleet.SurveyAsync(target, cancellationToken);
+        var isActive = Running.Any(node => node.Name == host.Name && node.Host == roles?.Address && node.State == NodeState.Running);
+
+        // A node that runs is never taken for lost.
+        Pass(host.Obstacle is null ? (isActive ? Fleet.ObstacleOf(host) : null)
+            : isActive || host.Survey.Unreachable is null ? host.Obstacle
+            : null);
+        return new(host.Name, roles, Fleet.IsOurs(host) ? host : null);
+    }
+
+    protected static IEnumerable<PreflightCheck> Consequences(Departure departure)
+    {
+        if (departure is { Host: null, Roles: not null })
+        {
+            yield return new("HostLost", CheckStatus.Warning, $"{departure.Name} is down or empty, so nothing is uninstalled from it",
+                "keep that host powered off; if someone else may get its disk, run Update-PgCluster -NewCredentials");
+        }
+
+        if (departure.Roles?.Pooler is { } pooler)
+        {
+            yield return new("PoolerBeside", CheckStatus.Warning, $"pooler {pooler.Name} at {pooler.Host} is removed",
+                "give the applications the result of Get-PgConnectionString afterwards");
+        }
+    }
+
+    /// <summary>etcd changes its members only while the remaining ones are healthy.</summary>
+    protected async Task<bool> CheckStoreAsync(
+        IReadOnlyDictionary<string, Uri> wanted, string? rebuilt, CancellationToken cancellationToken) => Pass(
+    [
+        .. EtcdPlacement.Check(wanted),
+        .. (await Store.UnhealthyAsync(cancellationToken)).Intersect(wanted.Keys).Where(name => name != rebuilt)
+            .Select(name => new PreflightCheck(
+            EtcdService.MembersCheck, CheckStatus.Failed, $"the member of etcd on {name} is not healthy",
+            $"start it, or run Repair-PgCluster (with -LostNode {name} if the host is lost)", Reason.StoreUnavailable)),
+    ]);
+
+    protected RemoveNodeRequest RemovalOf(Departure departure) => new() { Name = departure.Name, Why = Why, Actor = Actor };
+
+    protected void AddFailover(Departure departure) => Add(
+        "failover", $"move the primary if it is on {departure.Name}", departure is { Host: not null, Roles.Node: not null }
+            ? [departure.Name]
+            : [],
+        token => Tasks.MovePrimaryFromAsync(departure.Name, token));
+
+    protected void AddLeave(Departure departure) => Add(
+        "leave", $"remove {departure.Name} from the cluster's members", Running.Any(node => node.Name == departure.Name)
+            ? [departure.Name]
+            : [],
+        token => Tasks.RunAsync(
+            async cluster => (await Store.ReadMembershipAsync(token)).Nodes.Any(node => node.Name == departure.Name)
+                ? await cluster.PrepareAsync(RemovalOf(departure), token)
+                : null,
+            token));
+
+    protected void AddStop(Departure departure) => AddEach(
+        "stop", "stop the daemons, PostgreSQL and PgBouncer", departure.Host is { } host ? [host] : [], name =>
+            new(HostTask.Stop, name, null));
+
+    protected void AddForget(Departure departure, IReadOnlyList<ManagedHost> nodes) => AddEach(
+        "access", $"remove the pg_hba.conf entries for {departure.Roles?.Address}", departure.Roles is { Witness: null } ? nodes : [],
+        name => Fleet.Order(HostTask.Forget, name) with { Subject = departure.Name, Model = name });
+
+    protected void AddMembers(IReadOnlyDictionary<string, Uri> wanted) => Add(
+        "etcd", $"run etcd on {string.Join(", ", wanted.Keys)}", wanted.Count > 0 ? null : [],
+        token => Store.ChangeMembersAsync(wanted, Fleet.WithoutEtcdData, token));
+
+    protected void AddUninstall(Departure departure) => Add(
+        "uninstall", "remove PgCluster, its secrets and etcd's data; the data directory stays", departure.Host is null
+            ? []
+            : [departure.Name],
+        token => departure.Host!.UninstallAsync(new(HostTask.Uninstall, departure.Name, null), token));
+
+    /// <summary>Removes hosts from the directory and from the other hosts. A repeated run finds them in the file ssh-targets.</summary>
+    protected void AddRemoval(IReadOnlyList<Departure> departures)
+    {
+        string[] names = [.. departures.Select(departure => departure.Name)];
+        AddSave($"remove {string.Join(", ", names)} from {Folder.ConfigFile}", () =>
+        {
+            Folder.Remember([.. departures.Select(departure => departure.Roles).OfType<HostRoles>().Select(Folder.TargetOf)]);
+            Folder.Document = Without(Folder.Document, departures);
+            Array.ForEach(names, Folder.Authorities.Forget);
+        });
+        AddUsers(enforces: false);
+        AddRollout(Fleet.Names.Except(names));
+        departures.ToList().ForEach(AddUninstall);
+    }
+
+    protected static ConfigDocument Without(ConfigDocument document, IEnumerable<Departure> departures) =>
+        departures.Where(departure => departure.Roles is not null)
+            .Aggregate(document, (edited, departure) => edited.Without(departure.Name));
+
+    /// <summary>Checks a configuration that a later step writes.</summary>
+    protected bool IsValid(ConfigDocument document)
+    {
+        try
+        {
+            var hosts = HostRoles.All(document.Config).Select(host => (host.Name, host.Address));
+            return Pass(HostChecks.Distinct(hosts, Folder.Readers.Keys.Union(Folder.Config.Tls.Operators)));
+        }
+        catch (PgClusterException e)
+        {
+            return Pass(FolderChecks.Failed($"the configuration would be invalid: {e.Message}", "change that option first"));
+        }
+    }
+}

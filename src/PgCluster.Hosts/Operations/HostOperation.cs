@@ -1,0 +1,142 @@
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// An operation that changes hosts over ssh. No step is undone: every step can be repeated, so a second run continues the first.
+/// </summary>
+internal abstract class HostOperation : Operation
+{
+    protected static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(30);
+
+    protected HostOperation(HostRequest request, TimeProvider time)
+        : base(time, TimeSpan.Zero, request.Why, request.Actor)
+    {
+        Folder = new(request.Folder, time);
+        Fleet = new(Folder, request, time);
+        Store = new(Folder, Fleet, time);
+        Tasks = new(Folder, request, time);
+        Verification = new(time);
+        Why = request.Why;
+    }
+
+    public string ConfigFile => Folder.ConfigFile;
+
+    /// <summary>The checks that did not pass at the end of the run, without those of excluded hosts.</summary>
+    public virtual IReadOnlyList<PreflightCheck> Warnings =>
+        [.. Verification.Remaining.Where(check => check.CausedBy is null && !Fleet.Excluded.Contains(check.Node))];
+
+    protected ClusterFolder Folder { get; }
+
+    protected HostFleet Fleet { get; }
+
+    protected ManagedStore Store { get; }
+
+    protected ClusterTasks Tasks { get; }
+
+    protected ClusterVerification Verification { get; }
+
+    protected string Why { get; }
+
+    protected List<PreflightCheck> Checks { get; } = [];
+
+    /// <exception cref="PgClusterException">An argument or a file is invalid, or the cluster cannot be read.</exception>
+    public abstract Task<OperationPlan> PlanAsync(CancellationToken cancellationToken);
+
+    protected OperationPlan CreatePlan(string kind, string? node, Action addSteps) =>
+        CreatePlan(new OperationPlan { Kind = kind, Cluster = Folder.Config.Name, Node = node, Checks = [.. Checks.Distinct()] }, addSteps);
+
+    /// <summary>Records checks, and returns false if any has failed so far.</summary>
+    protected bool Pass(params IEnumerable<PreflightCheck?> checks)
+    {
+        Checks.AddRange(checks.OfType<PreflightCheck>());
+        return ClusterConnection.IsSound(Checks);
+    }
+
+    protected bool CheckDirectory() => Fleet.Next.AreCertificatesPending
+        ? Pass(FolderChecks.Failed("the replacement of the credentials was interrupted", "run Update-PgCluster -NewCredentials again"))
+        : Folder.Authorities.Exist ? Pass(FolderChecks.Layout(Folder)) : throw HostRequest.NoDirectory();
+
+    /// <summary>Reads the running cluster, and checks that the directory lists its nodes.</summary>
+    protected async Task<bool> ObserveAsync(IEnumerable<string> ignored, CancellationToken cancellationToken)
+    {
+        var running = (await Store.ReadMembershipAsync(cancellationToken)).Nodes.Select(node => node.Name)
+            .Union((await Store.ListAsync(StoreKeys.Nodes, cancellationToken)).Where(name => Fleet.RolesOf(name).Node is null));
+        Fleet.Suspended = (await Store.ListAsync(StoreKeys.Suspended, cancellationToken)).Contains("")
+            ? Fleet.Names
+            : await Store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken);
+        Verification.Before = await ClusterConnection.OrNullAsync(Tasks.UseAsync(cluster => cluster.CheckAsync(cancellationToken)));
+        return Pass(FolderChecks.Membership(Folder.Config, [.. running], [.. ignored, .. Fleet.Excluded]));
+    }
+
+    /// <summary>Lets the hosts check the directory, and warns of the differences that the operation would apply besides its own.</summary>
+    protected async Task<bool> ValidateAsync(CancellationToken cancellationToken)
+    {
+        foreach (var (name, results) in await Fleet.PreviewAsync(Fleet.UpdateOf, cancellationToken))
+        {
+            var changes = string.Join("; ", Fleet[name].PackageChange.Concat(results.SelectMany(result => result.Changes)));
+            Pass(results.SelectMany(result => result.Checks).Where(check => check.Name != EtcdService.MembersCheck));
+            Pass(changes.Length == 0 ? null : new PreflightCheck("HostCurrent", CheckStatus.Warning, $"{name} is also updated: {changes}"));
+        }
+
+        return Pass();
+    }
+
+    /// <param name="hosts">Null for a step of the workstation or of the whole cluster. An empty list omits the step.</param>
+    protected void Add(
+        string name, string text, IReadOnlyCollection<string>? hosts, Func<CancellationToken, Task> action, TimeSpan? timeout = null) =>
+        Step(name, text, hosts, timeout ?? StepTimeout, async token =>
+        {
+            var running = action(token);
+            await running;
+            return running is Task<string> described ? await described : "";
+        });
+
+    /// <summary>A step that runs on several hosts at once.</summary>
+    protected void AddEach(string name, string text, IReadOnlyList<ManagedHost> hosts, Func<string, HostOrder> order) =>
+        Add(name, text, [.. hosts.Select(host => host.Name)], token => HostFleet.RunAsync(hosts, order, token));
+
+    /// <summary>A step that changes the cluster directory, and issues the certificates that it then lacks.</summary>
+    protected void AddSave(string text, Action? edit = null) => Add("folder", text, null, token => Task.Run(() =>
+    {
+        edit?.Invoke();
+        Folder.Save();
+        Folder.RenewCertificates();
+    }, token));
+
+    protected void AddUsers(bool enforces) => Add(
+        "roles", "give each certificate its role in etcd", Store.ManagesUsers ? null : [], token =>
+            Store.UpdateUsersAsync(enforces, token));
+
+    /// <summary>A step for each host, so that a failure leaves the others as they are.</summary>
+    protected void AddRollout(IEnumerable<string> hosts)
+    {
+        foreach (var name in hosts)
+        {
+            Add("update", "copy the configuration, and reload the services", [name],
+                token => Fleet[name].RunAsync(Fleet.UpdateOf(name), token));
+        }
+    }
+
+    protected void AddVerify(bool isDegraded = false) => Add("verify", "wait until Test-PgCluster passes", null,
+        token => Tasks.UseAsync(cluster => Verification.RunAsync(cluster, isDegraded || Fleet.Excluded.Count > 0, token)));
+
+    protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
+    {
+        using var held = Folder.Lock();
+        var report = await base.RunStepsAsync(observer, cancellationToken);
+        return report.Error is null ? report : report with
+        {
+            Outcome = OperationOutcome.NeedsOperator,
+            Error = $"{report.Error.TrimEnd('.')}; run the same command again to continue",
+        };
+    }
+
+    protected override async Task RecordAsync(OperationReport report)
+    {
+        // After a failure, the cluster may have no etcd, or the directory no certificate for it.
+        if (report.Outcome == OperationOutcome.Succeeded)
+        {
+            await using var cluster = ClusterConnection.Open(Folder.ConfigFile);
+            await cluster.RecordAsync(report);
+        }
+    }
+}

@@ -1,0 +1,126 @@
+using System.Net.Sockets;
+using PgCluster.Adapters;
+
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// Gives etcd its declared members again, without the lost hosts. If it has no quorum, the survivor with the most data starts as the
+/// only member, and the others join it.
+/// </summary>
+/// <param name="request">Its excluded hosts are the lost ones.</param>
+internal sealed class StoreRepair(HostRequest request, TimeProvider time) : HostOperation(request, time)
+{
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(5);
+
+    private IReadOnlyDictionary<string, Uri> _members = null!;
+    private IReadOnlyList<string> _unhealthy = [];
+    private string? _seed;
+    private PreflightCheck? _nextStep;
+
+    /// <summary>The usual remedies would have the operator start the lost hosts.</summary>
+    public override IReadOnlyList<PreflightCheck> Warnings => _nextStep is null ? base.Warnings : [_nextStep];
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        _ = CheckDirectory() && Pass((await Fleet.AddAllAsync([], cancellationToken)).Select(WithRemedy))
+            && Pass(await Task.WhenAll(Fleet.Excluded.Select(name => CheckLostAsync(Fleet.RolesOf(name), cancellationToken))))
+            && await ChooseAsync(cancellationToken) && await ValidateAsync(cancellationToken);
+        return CreatePlan(OperationKinds.RepairStore, null, () =>
+        {
+            Add("rebuild", "restart etcd as its only member; a copy of its data stays", _seed is null ? [] : [_seed], RebuildAsync);
+            Add("etcd", $"run etcd on {string.Join(", ", _members.Keys)}", null,
+                token => Store.ChangeMembersAsync(_members, _unhealthy, token));
+            AddUsers(enforces: Fleet.Hosts.Exists(host => host.Survey.RestrictsEtcdPeers));
+            AddRollout(Fleet.Names);
+            Add("initialize", "record the running cluster if etcd does not know it", Fleet.Excluded.Count == 0 ? null : [],
+                token => Tasks.InitializeAsync(isNew: false, token));
+            AddVerify();
+            Add("primary", "find out whether the cluster has a primary", Fleet.Excluded.Count > 0 ? null : [], AdviseAsync);
+        });
+    }
+
+    private async Task AdviseAsync(CancellationToken cancellationToken)
+    {
+        var primary = (await Tasks.UseAsync(cluster => cluster.GetNodesAsync(cancellationToken)))
+            .FirstOrDefault(node => node is { Role: NodeRole.Primary, State: NodeState.Running });
+        var replace = $"replace {string.Join(" and ", Fleet.Excluded)} with Add-PgClusterNode -Install -Replace";
+        _nextStep = primary is null
+            ? new("OnePrimary", CheckStatus.Failed, "etcd works again, but the cluster has no primary yet",
+                $"if that lasts, review Invoke-PgFailover -Force -AllowDataLoss -WhatIf, and run it; then {replace}")
+            : new("HostLost", CheckStatus.Warning, $"etcd works again, and {primary.Name} is the primary", replace);
+    }
+
+    private static PreflightCheck WithRemedy(PreflightCheck check) => check.Reason is Reason.HostUnreachable or Reason.ForeignServer
+        ? check with { Remedy = "start that host; if it is lost or empty, make sure that it stays so, and name it in -LostNode" }
+        : check;
+
+    private async Task<PreflightCheck?> CheckLostAsync(HostRoles host, CancellationToken cancellationToken)
+    {
+        int[] ports = [ClusterBlueprint.EtcdPort, .. host.Node is { } node ? [node.Port, node.Agent.Port] : (int[])[]];
+        return (await Task.WhenAll(ports.Select(port => IsOpenAsync(host.Address, port, cancellationToken)))).Contains(true)
+            ? new("HostLost", CheckStatus.Failed, $"{host.Name} is not lost: its etcd, PostgreSQL or agent accepts connections",
+                "power it off, or omit it from -LostNode", Reason.SplitBrain)
+            : new("HostLost", CheckStatus.Warning, $"if {host.Name} still runs or starts again, the cluster can get two primaries",
+                $"keep it powered off, and run Add-PgClusterNode -Install -Replace {host.Name} afterwards");
+    }
+
+    private async Task<bool> IsOpenAsync(string address, int port, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(ProbeTimeout, Time, cancellationToken);
+        try
+        {
+            using var socket = await KnownHost.Of(address).ConnectAsync(port, limit.Token);
+            return true;
+        }
+        catch (Exception e) when (e is SocketException || (e is OperationCanceledException && limit.IsOver))
+        {
+            return false;
+        }
+    }
+
+    private async Task<bool> ChooseAsync(CancellationToken cancellationToken)
+    {
+        _members = EtcdPlacement.After(Folder.Config, Fleet.Excluded, []);
+        _unhealthy = await Store.UnhealthyAsync(cancellationToken);
+        if (_members.Count == 0 || Fleet.Hosts.Exists(host => host.HasExpiredCertificate))
+        {
+            return Pass(_members.Count == 0
+                ? FolderChecks.Failed("etcd does not run on this cluster's hosts", "repair it with etcdctl")
+                : new("CertificateExpiry", CheckStatus.Failed, "certificates of the hosts have expired", "run Update-PgCluster first"));
+        }
+
+        if (_unhealthy.Count < Store.Members.Count)
+        {
+            return await ObserveAsync([], cancellationToken) && Pass(EtcdPlacement.Check(_members));
+        }
+
+        string[] intact = [.. Store.Members.Keys.Intersect(Fleet.Names).Except(Fleet.WithoutEtcdData)];
+        using var etcd = Store.Open();
+        var states = await Task.WhenAll(intact.Select(name => etcd.StatusAsync(Store.Members[name], cancellationToken)));
+        _seed = intact.Zip(states).OrderByDescending(member => member.Second?.RaftIndex).Select(m => m.First)
+            .FirstOrDefault(_members.Keys.First());
+        return Pass([.. EtcdPlacement.Check(_members), CheckRebuild(intact)]);
+    }
+
+    private PreflightCheck CheckRebuild(string[] intact) => intact.Length > Store.Members.Count / 2
+        ? new("StoreQuorum", CheckStatus.Failed,
+            $"etcd needs no rebuild, because {string.Join(", ", intact)} have its data and form a quorum",
+            "start etcd there and check the network; "
+                + $"if a member's data is damaged, move {EtcdSettings.DataDirectory(Folder.Config.Name)} away")
+        : new("StoreQuorum", CheckStatus.Warning,
+            intact.Length > 0 ? $"etcd continues from the data of {_seed}, which may lack its last changes" : "etcd starts without data",
+            "check the nodes, settings and suspensions afterwards");
+
+    private Task RebuildAsync(CancellationToken cancellationToken)
+    {
+        // A repeated run must find the new member.
+        if (!Store.Members.ContainsKey(_seed!))
+        {
+            Folder.Document = Folder.Document.WithEtcd(_members);
+            Folder.Save();
+        }
+
+        Folder.RenewCertificates();
+        return Store.StartAsync(Fleet.Order(HostTask.RebuildEtcd, _seed!), cancellationToken);
+    }
+}

@@ -1,0 +1,41 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Compares a host's configuration with the one that is to replace it.</summary>
+internal static class ConfigChanges
+{
+    /// <summary>The names of the options and lists that differ.</summary>
+    public static IEnumerable<string> Between(ClusterConfig before, ClusterConfig after) =>
+        Values(before).Except(Values(after)).Concat(Values(after).Except(Values(before))).Select(value => value.Name).Distinct();
+
+    /// <summary>Refuses the changes after which the daemons would no longer find their cluster, server or pooler.</summary>
+    public static IEnumerable<PreflightCheck> Check(HostRoles before, HostRoles after)
+    {
+        foreach (var (option, value) in Fixed(before).Except(Fixed(after)).Where(option => option.Value is not null))
+        {
+            yield return new("FixedOption", CheckStatus.Failed, $"{option} of the running host {before.Name} cannot be changed",
+                $"set it back to {value}; to move a node, replace its host with Add-PgClusterNode -Install -Replace",
+                Reason.InvalidConfiguration);
+        }
+
+        if (!before.Config.Postgres.AllowFrom.SequenceEqual(after.Config.Postgres.AllowFrom))
+        {
+            yield return new("FixedOption", CheckStatus.Failed, "postgres.allow_from applies only when a cluster is created",
+                "undo that edit, and use Add-PgClusterAccess or Remove-PgClusterAccess", Reason.InvalidConfiguration);
+        }
+    }
+
+    private static (string Option, object? Value)[] Fixed(HostRoles host) =>
+    [
+        ("cluster.name", host.Config.Name), ("cluster.manager", host.Config.Manager), ("etcd.namespace", host.Config.Etcd.Namespace),
+        ("etcd.primary_key", host.Config.Etcd.PrimaryKey), ("nodes.host", host.Node?.Host), ("nodes.port", host.Node?.Port),
+        ("nodes.agent", host.Node?.Agent), ("nodes.data_directory", host.Node?.DataDirectory), ("witnesses.host", host.Witness?.Host),
+        ("poolers.name", host.Pooler?.Name), ("poolers.port", host.Pooler?.Port), ("poolers.config_file", host.Pooler?.ConfigFile),
+        ("poolers.template_file", host.Pooler?.TemplateFile), ("poolers.socket_directory", host.Pooler?.SocketDirectory),
+    ];
+
+    private static IEnumerable<(string Name, string Value)> Values(ClusterConfig config) =>
+        from section in ConfigSchema.Sections
+        from table in section.Write(config)
+        from set in table.Item2
+        select (section.IsArray ? section.Header : set.Option.Path, $"{table.Item1}.{set.Option.Name}={set.Value}");
+}

@@ -1,0 +1,70 @@
+using System.Text.RegularExpressions;
+using PgCluster.Adapters.Toml;
+
+namespace PgCluster.Hosts;
+
+/// <summary>The text of a cluster.toml. An edit keeps all other lines and comments.</summary>
+/// <param name="File">Its path, for messages and relative paths.</param>
+internal sealed partial record ConfigDocument(string Text, string File)
+{
+    /// <summary>The configuration without the variables of this process, which the daemons do not have.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
+    public ClusterConfig Config => ConfigBinder.Bind(
+        new() { File = TomlReader.Parse(Text, File), FileName = File, FileDirectory = Path.GetDirectoryName(File) }).Config;
+
+    // Each begins with its header.
+    private string[] Tables => TableStart().Split(Text.ReplaceLineEndings("\n").TrimEnd() + "\n");
+
+    public static string List(IEnumerable<string> items) => $"[{string.Join(", ", items.Select(TomlText.Quote))}]";
+
+    public bool Has(string section, string key) => Tables.Any(table => NameOf(table) == section && Assignment(key).IsMatch(table));
+
+    /// <param name="value">In the syntax of TOML.</param>
+    public ConfigDocument Set(string section, string key, string value) => Tables.All(table => NameOf(table) != section)
+        ? throw Unsupported($"[{section}]")
+        : Edit(table => NameOf(table) != section ? table
+            : Assignment(key).IsMatch(table) ? Assignment(key).Replace(table, found => found.Groups[1].Value + value)
+            : table.Insert(table.IndexOf('\n', StringComparison.Ordinal) + 1, $"{key} = {value}\n"));
+
+    public ConfigDocument WithEtcd(IReadOnlyDictionary<string, Uri> members) =>
+        members.Values.Select(EtcdPlacement.Origin).ToHashSet() is { Count: > 0 } urls && !urls.SetEquals(Config.Etcd.Endpoints)
+            ? Set("etcd", "endpoints", List(urls))
+            : this;
+
+    public ConfigDocument Append(string tables) => this with { Text = string.Concat(Tables) + tables.ReplaceLineEndings("\n") };
+
+    /// <summary>Removes the tables of a host. Comments at the end of a table belong to the next one.</summary>
+    public ConfigDocument Without(string host) => Tables.Any(table => IsOf(host, table))
+        ? Edit(table => IsOf(host, table) ? FinalComments().Match(table).Value : table)
+        : throw Unsupported($"the table of {host}");
+
+    /// <summary>Gives a host, its pooler and its endpoint of etcd another address.</summary>
+    public ConfigDocument Readdress(string host, string from, string to) => Edit(table => IsOf(host, table) || NameOf(table) == "etcd"
+        ? Regex.Replace(table, $@"(?<=[""'/\[]){Regex.Escape(from)}(?=[""'\]]|:\d+/?[""'])", to)
+        : table);
+
+    private ConfigDocument Edit(Func<string, string> change) => this with { Text = string.Concat(Tables.Select(change)) };
+
+    private PgClusterException Unsupported(string what) => new(
+        Reason.InvalidConfiguration, $"could not edit {what} in {File}; write each table with a header on a line of its own");
+
+    private static bool IsOf(string host, string table) => NameOf(table) is "nodes" or "witnesses" or "poolers"
+        && (ValueOf(table, "node") is { Length: > 0 } node ? node : ValueOf(table, "name")) == host;
+
+    private static string NameOf(string table) => Header().Match(table).Groups[1].Value;
+
+    private static string ValueOf(string table, string key) => Assignment(key).Match(table).Groups[2].Value.Trim('"', '\'');
+
+    // The value is an array, which may have several lines and comments, or one word.
+    private static Regex Assignment(string key) =>
+        new($@"(?m)^([ \t]*[""']?{key}[""']?[ \t]*=[ \t]*)(\[(?>""[^""]*""|'[^']*'|#.*|[^\]])*\]|[^\s#]+)");
+
+    [GeneratedRegex(@"(?m)^(?=[ \t]*\[)")]
+    private static partial Regex TableStart();
+
+    [GeneratedRegex(@"\A[ \t]*\[+[ \t""']*(\w+)")]
+    private static partial Regex Header();
+
+    [GeneratedRegex(@"(?m)(^[ \t]*#.*\n+)+\z")]
+    private static partial Regex FinalComments();
+}

@@ -1,0 +1,19 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Recognizes a pooler's template that no administrator has edited.</summary>
+internal static class GeneratedTemplate
+{
+    // The versions of PgBouncer for which the generated settings differ.
+    private static readonly string[] Versions = ["1.18.0", "1.21.0", "1.25.0"];
+
+    public static bool Follows(string text, PoolerConfig pooler) =>
+        Settings(text).Contains($"%include {ProductionTemplate.LoginsFile(pooler)}");
+
+    public static bool Matches(string text, HostRoles? host) => host?.Pooler is { } pooler
+        && text.StartsWith(ProductionTemplate.Heading, StringComparison.Ordinal)
+        && Versions.Any(
+            version => Settings(text).SetEquals(Settings(ProductionTemplate.Text(host.Config, pooler, version, Follows(text, pooler)))));
+
+    public static HashSet<string> Settings(string text) =>
+        [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => line is [not (';' or '#'), ..])];
+}

@@ -1,0 +1,43 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Adds and removes the lines for a host in a pg_hba.conf that the agents do not manage.</summary>
+internal static class HbaEdit
+{
+    public static bool IsManaged(string text) => text.Contains("# PgCluster revision", StringComparison.Ordinal);
+
+    /// <summary>Adds the missing lines. The first matching line decides.</summary>
+    public static string Add(string text, IEnumerable<string> first, IEnumerable<string> last) =>
+        HostTexts.Lines([.. first.Except(Lines(text)), .. Lines(text), .. last.Except(Lines(text))]);
+
+    /// <summary>Repeats each rule for <paramref name="model"/>, so that both hosts get the same decisions.</summary>
+    /// <returns>Null if no rule names the model.</returns>
+    public static string? AddLike(string text, string model, string host) => !Lines(text).Any(line => Moved(line, model, host) is not null)
+        ? null
+        : HostTexts.Lines(
+            [.. Lines(text).SelectMany(line => Moved(line, model, host) is { } copy && !Has(text, copy) ? [line, copy] : new[] { line })]);
+
+    /// <summary>Removes the rules that admit the host in the same way as <paramref name="model"/>. Others are an administrator's.</summary>
+    public static string RemoveLike(string text, string model, string host) => HostTexts.Lines(
+        [.. Lines(text).Where(line => Moved(line, host, model) is not { } copy || Parse(line)!.Rejects || !Has(text, copy))]);
+
+    private static string? Moved(string line, string from, string to) =>
+        Parse(line) is { } rule && rule.Address == NewServerAccess.Address(from)
+            ? (rule with { Address = NewServerAccess.Address(to) }).Text
+            : null;
+
+    private static bool Has(string text, string rule) => Lines(text).Any(line => Parse(line)?.Text == rule);
+
+    private static string[] Lines(string text) => text.ReplaceLineEndings("\n").TrimEnd('\n').Split('\n');
+
+    private static HbaRule? Parse(string line)
+    {
+        try
+        {
+            return line.Trim() is "" or ['#', ..] ? null : HbaRule.Parse(line);
+        }
+        catch (FormatException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,81 @@
+using System.Text.Json.Serialization;
+
+namespace PgCluster.Hosts;
+
+/// <summary>What a workstation asks of a host. Both run the same version of PgCluster, so the format is not a contract.</summary>
+/// <param name="Config">The text of cluster.toml; null for the host's own file.</param>
+internal sealed record HostOrder(HostTask Task, string Name, string? Config)
+{
+    public bool IsPreview { get; init; }
+
+    /// <summary>The files of the cluster directory. One that is not listed stays as it is.</summary>
+    public IReadOnlyList<FileCopy> Files { get; init; } = [];
+
+    /// <summary>The result of <see cref="HostTask.Read"/> on another host, for the files that a new host lacks.</summary>
+    public IReadOnlyList<FileCopy> Inherited { get; init; } = [];
+
+    /// <summary>The directories that a new node needs for its base backup.</summary>
+    public IReadOnlyList<string> Directories { get; init; } = [];
+
+    public bool IsNewCluster { get; init; }
+
+    /// <summary>True to let a new pooler, or one whose files are as they were generated, follow the server's logins.</summary>
+    public bool FollowsLogins { get; init; }
+
+    /// <summary>True while an operator works on the host, and may have stopped its services.</summary>
+    public bool KeepsStopped { get; init; }
+
+    /// <summary>True once all members of etcd have a certificate for <see cref="EtcdSettings.MemberSubject"/>.</summary>
+    public bool RestrictsPeers { get; init; }
+
+    /// <summary>True to restart etcd even if that interrupts its quorum.</summary>
+    public bool IsUrgent { get; init; }
+
+    public string InitialCluster { get; init; } = "";
+
+    public int? PostgresVersion { get; init; }
+
+    public long? PostgresUserId { get; init; }
+
+    /// <summary>The host to admit or to forget.</summary>
+    public string Subject { get; init; } = "";
+
+    /// <summary>The node whose rules in pg_hba.conf are compared with those of <see cref="Subject"/>.</summary>
+    public string Model { get; init; } = "";
+
+    /// <summary>Passwords by SQL role.</summary>
+    public Dictionary<string, string> Passwords { get; init; } = [];
+
+    public bool RemovesData { get; init; }
+
+    /// <summary>True to keep the files that a kept data directory refers to.</summary>
+    public bool KeepsSecrets { get; init; }
+}
+
+internal enum HostTask
+{
+    Install,
+    Configure,
+    Credentials,
+    Read,
+    JoinEtcd,
+    RestartEtcd,
+    RebuildEtcd,
+    Adopt,
+    CreateApplication,
+    Admit,
+    Forget,
+    ChangePasswords,
+    Stop,
+    Uninstall,
+}
+
+/// <param name="Path">The path on the host. That of a directory ends with a slash.</param>
+internal sealed record FileCopy(string Path, string Content, bool IsSecret);
+
+/// <param name="Changes">What was done or, in a preview, what would be done.</param>
+internal sealed record HostResult(IReadOnlyList<PreflightCheck> Checks, IReadOnlyList<string> Changes, IReadOnlyList<FileCopy> Files);
+
+[JsonSerializable(typeof(HostOrder[]))]
+[JsonSerializable(typeof(HostResult[]))]
+internal sealed partial class HostJson : JsonSerializerContext;

@@ -1,0 +1,129 @@
+using System.Globalization;
+using System.Net;
+using System.Text;
+
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// What a host has reported about itself, as lines of <c>key=value</c>. Other lines, such as a login banner, are ignored.
+/// </summary>
+/// <param name="askedAt">The workstation's time when the survey began.</param>
+internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset askedAt)
+{
+    private readonly ILookup<string, string> _values = report.Split('\n').Select(line => line.TrimEnd('\r').Split('=', 2))
+        .Where(pair => pair is [_, [_, ..]]).ToLookup(pair => pair[0], pair => pair[1], StringComparer.Ordinal);
+
+    public SshTarget Target => target with { Name = Name };
+
+    public string Name => target.Name ?? Value("hostname") ?? target.Host;
+
+    /// <summary>Why the host could not be reached; null when it was.</summary>
+    public string? Unreachable { get; init; }
+
+    /// <summary>Why the login cannot become root; null when it can.</summary>
+    public string? Unprivileged { get; init; }
+
+    /// <summary>The address that the other nodes will use: the one that was given, else the one at which ssh arrived.</summary>
+    public string Address => IPAddress.TryParse(target.Host, out _) ? target.Host : Value("address") ?? target.Host;
+
+    public string System => Value("system") ?? "an unknown system";
+
+    public bool IsDebian => _values["family"].Any(family => family.Split(' ').Contains("debian"));
+
+    public bool HasSystemd => Value("systemd") is not null;
+
+    public string Architecture => Value("architecture") ?? "unknown";
+
+    /// <summary>How far the host's clock is ahead of the workstation's, including the time of the login.</summary>
+    public TimeSpan? ClockOffset => Number(Value("time")) is { } seconds ? DateTimeOffset.FromUnixTimeSeconds(seconds) - askedAt : null;
+
+    public IEnumerable<int> PostgresVersions =>
+        _values["offer"].Select(offer => MajorOf(offer.Split(' ')[0])).OfType<int>().Distinct().Order();
+
+    /// <summary>The version that the package <c>postgresql</c> would install.</summary>
+    public int? DefaultPostgresVersion => MajorOf(Value("default"));
+
+    public IEnumerable<int> ListeningPorts => _values["port"].Select(port => (int?)Number(port)).OfType<int>().Distinct();
+
+    /// <summary>Those of the paths that were asked for that have content.</summary>
+    public IEnumerable<string> UsedPaths => _values["used"];
+
+    /// <summary>Debian's instances of PostgreSQL, running or not, with their ports.</summary>
+    public IEnumerable<(string Name, int Port)> Instances =>
+        _values["instance"].Select(line => line.Split(' ')).Where(words => words.Length == 2)
+            .Select(words => (words[0], (int)(Number(words[1]) ?? 0)));
+
+    /// <summary>The version of the installed package pgcluster; null when there is none.</summary>
+    public string? PackageVersion => Value("package");
+
+    /// <summary>The SHA-256 of the last package that a workstation installed.</summary>
+    public string? PackageHash => Value("package_hash");
+
+    /// <summary>The host's memory, or the lower limit of its container.</summary>
+    public long MemoryBytes => _values["memory"].Select(Number).Min() ?? 0;
+
+    /// <summary>The size of the file system for a new data directory.</summary>
+    public long DiskBytes => Number(Value("disk")?.Trim()) ?? 0;
+
+    public long SharedBufferBytes => Number(Value("buffers")) ?? 0;
+
+    public IReadOnlyList<string> Tablespaces => [.. _values["tablespace"]];
+
+    public bool HasArchivingOff => Value("archive") == "off";
+
+    public bool IsDelayedStandby => Number(Value("delay")) > 0;
+
+    /// <summary>The name of each user, by its id.</summary>
+    public ILookup<long?, string> Users => _values["user"].Select(user => user.Split(':')).ToLookup(u => Number(u[^1]), u => u[0]);
+
+    public long? PostgresUserId => Users.FirstOrDefault(user => user.Contains("postgres"))?.Key;
+
+    /// <summary>The mount point of the backup repository; null when not even its parent directory exists.</summary>
+    public string? RepositoryMount => Value("repository_mount");
+
+    /// <summary>The id of the user that owns the stanza's archive; null when there is none.</summary>
+    public long? StanzaOwner => Number(Value("stanza_owner"));
+
+    /// <summary>The content of the stanza's archive.info; empty when it cannot be read.</summary>
+    public byte[] StanzaInfo => Convert.FromBase64String(Value("stanza_info") ?? "");
+
+    public bool RestrictsEtcdPeers => Value("peers") is not null;
+
+    /// <summary>The content of a certificate file below /etc/pgcluster, such as tls/ca.pem; empty when it does not exist.</summary>
+    public string Pem(string file) => Encoding.UTF8.GetString(Convert.FromBase64String(Value(file) ?? ""));
+
+    /// <summary>The servers that the user postgres can connect to over their Unix sockets.</summary>
+    public IReadOnlyList<RunningServer> Servers => [.. _values["server"].Select(RunningServer.Parse).OfType<RunningServer>()];
+
+    public IEnumerable<string> Databases => _values["database"];
+
+    public IEnumerable<string> Roles => _values["role"];
+
+    public IEnumerable<string> RolesWithMd5Password => _values["md5"];
+
+    /// <summary>The upstream version of a package in the host's repositories; null when they lack it.</summary>
+    public Version? Offered(string package) => _values["offer"].Select(offer => offer.Split(' ')).Where(words => words[0] == package)
+        .Select(words => Version.TryParse(words[^1].Split(':')[^1].Split('-', '+', '~')[0], out var version) ? version : null).Max();
+
+    private string? Value(string key) => _values[key].FirstOrDefault();
+
+    private static long? Number(string? text) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
+
+    private static int? MajorOf(string? package) => package?.Split('-') is ["postgresql", var major] ? (int?)Number(major) : null;
+}
+
+/// <summary>A PostgreSQL server, in its own words.</summary>
+internal sealed record RunningServer(
+    int Port, int Version, bool IsPrimary, string SystemIdentifier, string DataDirectory, string ConfigFile)
+{
+    /// <summary>The configuration file where it is outside the data directory, so that a base backup lacks it; otherwise null.</summary>
+    public string? SeparateConfigFile => ConfigFile.StartsWith(DataDirectory + "/", StringComparison.Ordinal) ? null : ConfigFile;
+
+    public static RunningServer? Parse(string line) =>
+        line.Split('|') is [var port, var version, var recovery, var system, var data, var config]
+        && int.TryParse(port, CultureInfo.InvariantCulture, out var portNumber)
+        && int.TryParse(version, CultureInfo.InvariantCulture, out var number)
+            ? new(portNumber, number / 10000, recovery == "f", system, data, config)
+            : null;
+}

@@ -1,0 +1,32 @@
+namespace PgCluster.Hosts;
+
+/// <summary>The content of the files that <c>pgcluster host setup</c> derives from the configuration.</summary>
+internal static class HostTexts
+{
+    public const string Folder = "/etc/pgcluster";
+    public const string ConfigFile = Folder + "/cluster.toml";
+
+    private const string Generated = "# Written by pgcluster host setup, which replaces this file. Use systemctl edit for other settings.";
+
+    /// <summary>With Debian's Type=notify, the start of etcd waits for a quorum, and the agent's start would wait with it.</summary>
+    public static string EtcdUnit => Lines(Generated, "[Service]", "Type=exec", "Restart=always", "RestartSec=1");
+
+    public static string PoolerUnit => Lines(Generated, "[Service]", "LimitNOFILE=65536", "Restart=always", "RestartSec=1");
+
+    public static string AgentEnvironment => Lines("# Variables of PgCluster's units.", "PGCLUSTER_LOG_FORMAT=text");
+
+    public static string AgentUnit(NodeConfig node) => Lines(
+        Generated, "[Unit]", $"RequiresMountsFor=\"{node.DataDirectory.Replace("%", "%%", StringComparison.Ordinal)}\"",
+        "[Service]", $"Environment=PGCLUSTER_NODE={node.Name}");
+
+    public static string ObserverUnit(string name) => Lines(Generated, "[Service]", $"Environment=PGCLUSTER_NODE={name}");
+
+    public static string PoolerAccess(ClusterConfig config) =>
+        Lines(
+            [
+                "# The clients that PgBouncer admits. Reload PgBouncer after a change.",
+                .. NewServerAccess.OfApplications(config, config.Tls.Enabled)
+            ]);
+
+    public static string Lines(params string[] lines) => string.Join('\n', lines) + "\n";
+}

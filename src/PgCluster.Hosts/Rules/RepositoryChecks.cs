@@ -1,0 +1,85 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace PgCluster.Hosts;
+
+/// <summary>Checks a backup repository in a directory, on hosts that may not have pgBackRest yet.</summary>
+internal static partial class RepositoryChecks
+{
+    // Debian gives its system users ids from 100 upward, and from 999 downward.
+    private const int PreferredUserId = 543;
+
+    /// <summary>The id for the user postgres. A shared file system needs the same one on all nodes.</summary>
+    public static long UserId(IReadOnlyCollection<HostSurvey> nodes) =>
+        nodes.Select(node => node.StanzaOwner).Concat(nodes.Select(node => node.PostgresUserId)).FirstOrDefault(id => id > 0)
+        ?? Enumerable.Range(PreferredUserId, int.MaxValue / 2).First(id => nodes.All(node => !node.Users.Contains(id)));
+
+    public static IEnumerable<PreflightCheck> Shared(BackupConfig backup, IReadOnlyCollection<HostSurvey> nodes)
+    {
+        if (!backup.IsDirectory)
+        {
+            yield break;
+        }
+
+        // One node may export its own directory to the others.
+        var isStarted = nodes.Any(node => node.StanzaOwner is not null);
+        var local = nodes.Where(node => node.RepositoryMount is null or "/").ToList();
+        if (local.Count > 1 || local.Exists(node => node.RepositoryMount is null || (isStarted && node.StanzaOwner is null)))
+        {
+            yield return new("RepositoryShared", CheckStatus.Failed,
+                $"{backup.Repository} is not on a mounted file system on {string.Join(", ", local.Select(node => node.Name))}",
+                "mount the same file system there on every node", Reason.InvalidConfiguration);
+        }
+
+        var id = UserId(nodes);
+        if (!backup.ReadOnly && nodes.FirstOrDefault(n => n.PostgresUserId is { } own ? own != id : n.Users.Contains(id)) is { } odd)
+        {
+            // Some file systems map the users. The check BackupNode has the final word.
+            yield return new("RepositoryOwner", isStarted
+                && odd.StanzaOwner == odd.PostgresUserId ? CheckStatus.Passed : CheckStatus.Failed,
+                Invariant($"the repository needs the user postgres with id {id}, which {odd.Name} uses differently"),
+                "give postgres that id with usermod, or replace the host", Reason.InvalidConfiguration);
+        }
+    }
+
+    public static PreflightCheck KeepPassphrase(string file) => new(
+        "BackupPassphrase", CheckStatus.Warning, $"no backup can be restored without {file}", "keep a copy of it in another place");
+
+    /// <summary>Null if there is no stanza, or if the passphrase opens it.</summary>
+    public static PreflightCheck? Passphrase(byte[] info, string passphrase) => info.Length == 0 || VersionOf(info, passphrase) is not null
+        ? null
+        : new("BackupPassphrase", CheckStatus.Failed, "the repository's backups cannot be read with this passphrase, or without one",
+            "use the passphrase with which they were taken, or choose another repository", Reason.InvalidConfiguration);
+
+    /// <summary>The major version of PostgreSQL in a stanza's archive.info; null if the passphrase is wrong.</summary>
+    public static int? VersionOf(byte[] info, string passphrase) =>
+        Version().Match(Encoding.UTF8.GetString(passphrase.Length == 0 ? info : Decrypt(info, passphrase.Split('\n')[0])))
+            is { Success: true } found
+            ? int.Parse(found.Groups[1].Value, CultureInfo.InvariantCulture)
+            : null;
+
+    /// <summary>Reads the format of <c>openssl enc -aes-256-cbc -md sha1</c>, which pgBackRest writes.</summary>
+    private static byte[] Decrypt(byte[] file, string passphrase)
+    {
+        if (!file.AsSpan().StartsWith("Salted__"u8) || file.Length % 16 != 0)
+        {
+            return [];
+        }
+
+        var derived = new List<byte>();
+        for (byte[] block = []; derived.Count < 48; derived.AddRange(block))
+        {
+            block =
+                CryptographicOperations.HashData(HashAlgorithmName.SHA1, [.. block, .. Encoding.UTF8.GetBytes(passphrase), .. file[8..16]]);
+        }
+
+        using var aes = Aes.Create();
+        aes.Key = [.. derived[..32]];
+        return aes.DecryptCbc(file.AsSpan(16), [.. derived[32..48]], PaddingMode.None);
+    }
+
+    [GeneratedRegex("(?m)^db-version=\"([0-9]{1,3})")]
+    private static partial Regex Version();
+}

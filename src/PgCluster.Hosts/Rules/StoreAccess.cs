@@ -1,0 +1,48 @@
+namespace PgCluster.Hosts;
+
+/// <summary>A range of keys in etcd.</summary>
+/// <param name="End">The first key after the range; empty for a single key.</param>
+internal sealed record KeyGrant(string Key, string End, bool MayWrite);
+
+/// <summary>Decides what each certificate may do in etcd, which takes its common name as the user.</summary>
+internal static class StoreAccess
+{
+    /// <summary>etcd's own administrator, which changes members and users.</summary>
+    public const string Root = "root";
+
+    /// <summary>The names that no host or exported credential may have.</summary>
+    public static IReadOnlyList<string> Reserved { get; } = [Root, EtcdSettings.MemberSubject];
+
+    /// <param name="readers">The credentials that the configuration does not list.</param>
+    public static IReadOnlyDictionary<string, CredentialRole> Users(
+        ClusterConfig config, IReadOnlyDictionary<string, CredentialRole> readers) =>
+        config.Tls.Operators.Select(name => KeyValuePair.Create(name, CredentialRole.Operator))
+            .Concat(HostRoles.All(config).Select(host => KeyValuePair.Create(host.Name, RoleOf(host))))
+            .Concat(readers).DistinctBy(user => user.Key).ToDictionary();
+
+    public static IReadOnlyList<KeyGrant> Grants(string space, string name, CredentialRole role)
+    {
+        var end = space[..^1] + (char)(space[^1] + 1);
+        string[] own = role switch
+        {
+            CredentialRole.Observer => [StoreKeys.Health],
+            CredentialRole.Proxy => [StoreKeys.Poolers, StoreKeys.Proxies],
+            _ => [],
+        };
+
+        // The key of the settings has their secrets.
+        return role == CredentialRole.Operator
+            ? [new(space, end, MayWrite: true)]
+            : [
+                new(space, space + StoreKeys.Settings, MayWrite: false), new(space + StoreKeys.SettingsHistory, end, MayWrite: false),
+                .. own.Select(prefix => new KeyGrant(space + prefix + name, "", MayWrite: true)),
+            ];
+    }
+
+    private static CredentialRole RoleOf(HostRoles host) => host.Kind switch
+    {
+        HostKind.Witness => CredentialRole.Observer,
+        HostKind.Pooler when host.Config.Tls.LimitProxies => CredentialRole.Proxy,
+        _ => CredentialRole.Operator,
+    };
+}

@@ -1,0 +1,123 @@
+using System.Security.Cryptography.X509Certificates;
+using PgCluster.Adapters.Certificates;
+
+namespace PgCluster.Hosts;
+
+/// <summary>The two CAs of a cluster in a directory, and the certificates that they have issued.</summary>
+internal sealed class ClusterAuthorities(string path, TimeProvider time)
+{
+    public const string Cluster = "cluster-ca";
+    public const string Etcd = "etcd-ca";
+
+    /// <summary>Each CA as signed by its predecessor. The hosts present them, for applications that still trust an old CA.</summary>
+    private const string CrossFile = "ca.cross.pem";
+
+    // Java accepts at most five intermediate certificates.
+    private const int MaxCrossCertificates = 4;
+
+    private static readonly TimeSpan Lifetime = TimeSpan.FromDays(CertificateFolder.DefaultDays);
+    private static readonly TimeSpan RenewalPeriod = TimeSpan.FromDays(90);
+    private static readonly string[] FileNames = ["ca.pem", "host.key", "host.pem"];
+
+    /// <summary>Each CA with the folder in which a holder keeps its files. The cluster's CA is first: it identifies a host.</summary>
+    public static IReadOnlyList<(string Authority, string Use)> All { get; } = [(Cluster, "tls"), (Etcd, "etcd")];
+
+    public bool Exist => All.All(a => File.Exists(Path.Combine(path, a.Authority, "ca.key")));
+
+    public bool ExpireSoon => All.Any(a => PemText.Read(Certificate(a.Authority))?.ExpiresAt < time.GetUtcNow() + RenewalPeriod);
+
+    /// <summary>The folder with the certificate of etcd's administrator.</summary>
+    public string RootFolder => Path.Combine(path, Etcd, StoreAccess.Root);
+
+    /// <summary>The holders that are neither a member of etcd nor its administrator.</summary>
+    public IEnumerable<string> EtcdClients => !Exist ? [] : Directory.GetDirectories(Path.Combine(path, Etcd))
+        .Select(folder => PemText.Read(PrivateFiles.Read(folder, "host.pem"))?.Names[0]).OfType<string>().Except(StoreAccess.Reserved);
+
+    // One that expires soon would fail the check of the whole chain.
+    private string CrossCertificates => string.Concat(PemText.Split(PrivateFiles.Read(path, Cluster, CrossFile))
+        .TakeWhile(certificate => PemText.Read(certificate)?.ExpiresAt > time.GetUtcNow() + RenewalPeriod));
+
+    public string Certificate(string authority) => PrivateFiles.Read(path, authority, "ca.pem");
+
+    /// <summary>The holders whose certificate is missing, does not fit, or expires soon.</summary>
+    public IReadOnlyList<string> Due(ClusterConfig config) =>
+        [.. All.SelectMany(a => Due(config, a.Authority)).Select(h => h.Name).Distinct()];
+
+    /// <summary>Issues the certificates that are due, with new CAs if there are none.</summary>
+    public void Renew(ClusterConfig config)
+    {
+        foreach (var (authority, _) in All)
+        {
+            FolderOf(config, authority).Issue([.. Due(config, authority)], Lifetime, renew: true);
+        }
+    }
+
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a reader cannot have that name.</exception>
+    public CertificateHolder HolderOf(ClusterConfig config, string name) =>
+        FolderOf(config, Cluster).Holders([]).FirstOrDefault(holder => holder.Name == name) ?? FolderOf(config, Cluster)
+            .Holders([name])[^1];
+
+    public DateTimeOffset Issue(ClusterConfig config, CertificateHolder holder) =>
+        All.Min(a => FolderOf(config, a.Authority).Issue([holder], Lifetime, IsDue(a.Authority, holder))[0].ExpiresAt);
+
+    public void CrossSign(ClusterAuthorities previous)
+    {
+        using var signer = previous.Open();
+        using var own = X509Certificate2.CreateFromPem(Certificate(Cluster));
+        var chain = PemText.Split(signer.CrossSign(own) + previous.CrossCertificates).Take(MaxCrossCertificates);
+        PrivateFiles.Write(Path.Combine(path, Cluster, CrossFile), string.Concat(chain));
+    }
+
+    public void Forget(string host)
+    {
+        foreach (var (authority, _) in All)
+        {
+            PrivateFiles.DeleteDirectory(Path.Combine(path, authority, host));
+            PrivateFiles.DeleteDirectory(Path.Combine(path, authority, MemberOf(host)));
+        }
+    }
+
+    /// <summary>The files of a holder below a directory. Those that are not issued yet are omitted.</summary>
+    public IEnumerable<FileCopy> FilesOf(string holder, string directory) =>
+        All.SelectMany(a => Files(a.Authority, holder, $"{directory}/{a.Use}"));
+
+    public IEnumerable<FileCopy> FilesOf(HostRoles host) =>
+    [
+        .. FilesOf(host.Name, HostTexts.Folder).Select(file => file.Path.EndsWith("/tls/host.pem", StringComparison.Ordinal)
+            ? file with { Content = file.Content + CrossCertificates }
+            : file),
+        .. host.RunsEtcd ? Files(Etcd, MemberOf(host.Name), EtcdSettings.Folder) : [],
+    ];
+
+    private IEnumerable<FileCopy> Files(string authority, string holder, string directory) =>
+        from name in FileNames
+        let content = name == "ca.pem" ? Certificate(authority) : PrivateFiles.Read(path, authority, holder, name)
+        where content.Length > 0
+        select new FileCopy($"{directory}/{name}", content, name == "host.key");
+
+    private IEnumerable<CertificateHolder> Due(ClusterConfig config, string authority)
+    {
+        CertificateHolder[] ofEtcd =
+        [
+            new(StoreAccess.Root, "", []),
+            .. EtcdPlacement.Current(config).Select(
+                member =>
+                    new CertificateHolder(MemberOf(member.Key), "", [member.Value.DnsSafeHost]) { Subject = EtcdSettings.MemberSubject }),
+        ];
+        return FolderOf(config, authority).Holders([]).Concat(authority == Etcd ? ofEtcd : []).Where(holder => IsDue(authority, holder));
+    }
+
+    private bool IsDue(string authority, CertificateHolder holder) =>
+        PemText.Read(
+            PrivateFiles.Read(path, authority, holder.Name, "host.pem"), PrivateFiles.Read(path, authority, holder.Name, "host.key"))
+            is not var (names, expiresAt)
+        || holder.Hosts.Except(names, StringComparer.OrdinalIgnoreCase).Any()
+        || (expiresAt < time.GetUtcNow() + RenewalPeriod && expiresAt < PemText.Read(Certificate(authority))?.ExpiresAt);
+
+    private CertificateAuthority Open() =>
+        new(time, X509Certificate2.CreateFromPem(Certificate(Cluster), PrivateFiles.Read(path, Cluster, "ca.key")));
+
+    private CertificateFolder FolderOf(ClusterConfig config, string authority) => new(config, Path.Combine(path, authority), time);
+
+    private static string MemberOf(string host) => $"{EtcdSettings.MemberSubject}@{host}";
+}

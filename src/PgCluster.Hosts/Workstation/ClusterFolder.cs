@@ -1,0 +1,151 @@
+using System.Security.Cryptography;
+using PgCluster.Adapters.Toml;
+
+namespace PgCluster.Hosts;
+
+/// <summary>The cluster directory on the workstation, which declares the state of all hosts.</summary>
+internal sealed class ClusterFolder(string path, TimeProvider time)
+{
+    private readonly Dictionary<string, string> _drafts = [];
+    private string _saved = PrivateFiles.Read(path, "cluster.toml");
+    private ClusterConfig? _config;
+
+    public string Path => path;
+
+    public string ConfigFile => In("cluster.toml");
+
+    public string PasswordFile => In("pgpass");
+
+    public string CaFile => In("tls", "ca.pem");
+
+    public string ReadersFile => In("readers");
+
+    public bool HasConfig => File.Exists(ConfigFile);
+
+    public ClusterAuthorities Authorities { get; } = new(path, time);
+
+    /// <summary>The configuration. Like the other drafts, a new value stays in memory until <see cref="Save"/>.</summary>
+    public ConfigDocument Document
+    {
+        get => field ??= new(_saved, ConfigLoader.Load(ConfigFile, new Dictionary<string, string>()).File!);
+        set => (field, _config) = (value, value.Config);
+    }
+
+    public ClusterConfig Config => _config ??= Document.Config;
+
+    public IEnumerable<string> Unsaved =>
+        _drafts.Where(d => d.Value != PrivateFiles.Read(d.Key)).Select(d => d.Key).Concat(Document.Text == _saved ? [] : [ConfigFile]);
+
+    /// <summary>The name in this directory's own certificates.</summary>
+    public string Operator => PemText.Read(Read(In("tls", "host.pem")))?.Names[0] is { } name && Config.Tls.Operators.Contains(name)
+        ? name
+        : Config.Tls.Operators.FirstOrDefault(ClusterBlueprint.Operator);
+
+    public bool HasOwnCertificates => Authorities.FilesOf(Operator, path).All(file => Read(file.Path) == file.Content);
+
+    /// <summary>The hosts that are set up over ssh. A separate pooler may be an administrator's.</summary>
+    public IEnumerable<HostRoles> Hosts =>
+        HostRoles.All(Config).Where(host => host.Kind != HostKind.Pooler || TargetOf(host.Name) is not null);
+
+    /// <summary>The credentials that the configuration does not list.</summary>
+    public Dictionary<string, CredentialRole> Readers
+    {
+        get => Lines(ReadersFile).Select(ParseReader).DistinctBy(reader => reader.Name).ToDictionary();
+        set => Draft(ReadersFile, HostTexts.Lines(
+            ["# To end a credential's access to etcd, delete its line and run Update-PgCluster.",
+                .. value.Select(r => $"{r.Key}={r.Value}")]));
+    }
+
+    private string TargetsFile => In("ssh-targets");
+
+    public static string NewSecret() => RandomNumberGenerator.GetHexString(32);
+
+    public string In(params string[] parts) => System.IO.Path.GetFullPath(System.IO.Path.Combine([path, .. parts]));
+
+    public string Read(string file) => _drafts.GetValueOrDefault(file) ?? PrivateFiles.Read(file);
+
+    public void Draft(string file, string content) => _drafts[file] = content;
+
+    /// <summary>Writes the drafts. The configuration is last, because it names the other files.</summary>
+    public void Save()
+    {
+        if (PrivateFiles.Read(ConfigFile) != _saved)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{ConfigFile} was changed after planning");
+        }
+
+        _drafts.ToList().ForEach(draft => PrivateFiles.Write(draft.Key, draft.Value));
+        _drafts.Clear();
+        PrivateFiles.Write(ConfigFile, _saved = Document.Text);
+    }
+
+    public void RenewCertificates()
+    {
+        Authorities.Renew(Config);
+        Authorities.FilesOf(Operator, path).ToList().ForEach(file => PrivateFiles.Write(file.Path, file.Content));
+    }
+
+    /// <summary>Keeps other commands from changing the hosts through this directory.</summary>
+    public IDisposable Lock()
+    {
+        PrivateFiles.CreateDirectory(path);
+        try
+        {
+            return new FileStream(In(".lock"), FileMode.OpenOrCreate, FileAccess.Write, FileShare.None);
+        }
+        catch (IOException e)
+        {
+            throw new PgClusterException(Reason.LockHeld, $"another command is using {path}; wait until it has ended ({e.Message})", e);
+        }
+    }
+
+    /// <summary>How a host is or was reached; null when that is not recorded.</summary>
+    public SshTarget? TargetOf(string host) =>
+        Lines(TargetsFile).Select(SshTarget.Parse).FirstOrDefault(target => host.Equals(target.Name, StringComparison.OrdinalIgnoreCase));
+
+    public SshTarget TargetOf(HostRoles host) => TargetOf(host.Name) is { } known
+        ? known with { Name = host.Name }
+        : new(host.Name, Lines(TargetsFile).Select(SshTarget.Parse).FirstOrDefault()?.User, host.Address);
+
+    public void Remember(IEnumerable<SshTarget> targets) => Draft(TargetsFile, HostTexts.Lines(
+        [.. targets.Concat(Lines(TargetsFile).Select(SshTarget.Parse)).DistinctBy(t => t.Name).Select(t => $"{t}")
+            .Order(StringComparer.Ordinal)]));
+
+    public string PasswordOf(string role) =>
+        Core.Postgres.PasswordFile.Logins(Read(PasswordFile).Split('\n')).FirstOrDefault(login => login.User == role).Password
+        ?? throw new PgClusterException(
+            Reason.InvalidConfiguration, $"{PasswordFile} has no password for {role}; add a line *:*:*:{role}:PASSWORD");
+
+    /// <summary>The path below both this directory and /etc/pgcluster; null for a file elsewhere.</summary>
+    public string? NameOf(string file) => new[] { In().Replace('\\', '/').TrimEnd('/') + "/", HostTexts.Folder + "/" }
+        .Where(root => file.Replace('\\', '/').StartsWith(root, StringComparison.Ordinal))
+        .Select(root => file[root.Length..].Replace('\\', '/')).FirstOrDefault(name => !name.Split('/').Contains(".."));
+
+    /// <summary>The files of this directory that the configuration names for a host, without its certificates.</summary>
+    public IEnumerable<FileCopy> FilesOf(HostRoles host) =>
+        from file in host.Files
+        let name = NameOf(file.Path)
+        where name is not null && name.Split('/') is not (["tls" or "etcd", "ca.pem" or "host.pem" or "host.key"] or [_, "ca.key"])
+        let content = Read(In(name))
+        where content.Length > 0
+        select In(name) == PasswordFile ? PasswordsForHosts(content) : new FileCopy($"{HostTexts.Folder}/{name}", content, file.IsSecret);
+
+    /// <summary>No host needs the application's password.</summary>
+    public static FileCopy PasswordsForHosts(string text) =>
+        new($"{HostTexts.Folder}/pgpass", WithoutRoles(text, [ClusterBlueprint.ApplicationRole]), IsSecret: true);
+
+    public static string WithoutRoles(string passwords, IEnumerable<string> roles) => string.Join(
+        '\n', passwords.Split('\n').Where(line => !Core.Postgres.PasswordFile.Logins([line]).Any(login => roles.Contains(login.User))));
+
+    public static string NewPasswords(IEnumerable<string> roles) => string.Concat(roles.Select(role => $"*:*:*:{role}:{NewSecret()}\n"));
+
+    private IEnumerable<string> Lines(string file) =>
+        Read(file).Split('\n').Select(line => line.Split('#')[0].Trim()).Where(line => line.Length > 0);
+
+    private (string Name, CredentialRole) ParseReader(string line) =>
+        line.Split('=', StringSplitOptions.TrimEntries) is [{ Length: > 0 } name, var text]
+        && Enum.TryParse<CredentialRole>(text, ignoreCase: true, out var role) && role is CredentialRole.Reader or CredentialRole.Observer
+            ? (name, role)
+            : throw new PgClusterException(
+                Reason.InvalidConfiguration, $"{ReadersFile} has the line {TomlText.Quote(line)}; expected NAME=Reader or NAME=Observer");
+}

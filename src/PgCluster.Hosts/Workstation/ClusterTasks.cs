@@ -1,0 +1,84 @@
+namespace PgCluster.Hosts;
+
+/// <summary>The operations of the cluster that run as steps of an operation on hosts. Each does only what is left to do.</summary>
+internal sealed class ClusterTasks(ClusterFolder folder, HostRequest request, TimeProvider time)
+{
+    // Limits the commits that are lost together with all hosts.
+    private const string ArchiveTimeout = "1min";
+
+    private static readonly TimeSpan SettleTimeout = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ReadyTimeout = TimeSpan.FromMinutes(10);
+
+    /// <summary>Connects with the directory's present files.</summary>
+    public async Task<T> UseAsync<T>(Func<ClusterConnection, Task<T>> action)
+    {
+        await using var cluster = ClusterConnection.Open(folder.ConfigFile);
+        return await action(cluster);
+    }
+
+    /// <summary>Runs an operation as soon as its checks pass.</summary>
+    /// <param name="prepare">Returns null if there is nothing to do.</param>
+    public async Task RunAsync(Func<ClusterConnection, Task<IOperation?>> prepare, CancellationToken cancellationToken)
+    {
+        await using var cluster = ClusterConnection.Open(folder.ConfigFile);
+        await time.UntilAsync(SettleTimeout, async () => await prepare(cluster) is not { Plan.HasNothingToDo: false } operation
+            ? null
+            : operation.Plan.Refusal ?? ErrorOf(await operation.RunAsync(null, cancellationToken)), cancellationToken);
+    }
+
+    public Task<IReadOnlyList<ClusterNode>> WaitAsync(IReadOnlyCollection<string>? nodes, TimeSpan? timeout, CancellationToken token) =>
+        UseAsync(cluster => cluster.WaitForNodesAsync(nodes, NodeCondition.Ready, timeout ?? ReadyTimeout, null, token));
+
+    public Task InitializeAsync(bool isNew, CancellationToken token) => RunAsync(
+        async cluster => await cluster.IsInitializedAsync(token)
+            ? null
+            : await cluster.PrepareAsync(new InitializeRequest { New = isNew, Why = request.Why, Actor = request.Actor }, token),
+        token);
+
+    public Task SetAsync(Dictionary<string, string?> values, CancellationToken token) => RunAsync(
+        async cluster => await cluster.PrepareAsync(
+            new SettingsRequest { Values = values, NoRestart = true, Why = request.Why, Actor = request.Actor }, token),
+        token);
+
+    public Task RestartPendingAsync(CancellationToken token) => RunAsync(
+        async cluster =>
+            await cluster.PrepareAsync(new RestartRequest { PendingOnly = true, Why = request.Why, Actor = request.Actor }, token),
+        token);
+
+    /// <summary>The agents set archive_mode as soon as they have a repository.</summary>
+    public async Task EnableArchivingAsync(CancellationToken token)
+    {
+        if ((await ValuesAsync("archive_timeout", token)).All(value => value is "0" or "0s"))
+        {
+            await SetAsync(new() { ["archive_timeout"] = ArchiveTimeout }, token);
+        }
+
+        await time.UntilAsync(ReadyTimeout, async () =>
+        {
+            await (await IsArchivingAsync(token) ? Task.CompletedTask : RestartPendingAsync(token));
+            return await IsArchivingAsync(token) ? null : new(Reason.StepTimeout, "archive_mode is still off; run Test-PgCluster");
+        }, token);
+    }
+
+    /// <summary>Follows the full backup that the leader starts in an empty repository, or becomes that backup.</summary>
+    public Task BackUpAsync(CancellationToken token) =>
+        UseAsync(cluster => cluster.Backups.BackUpAsync(BackupType.Incremental, null, token));
+
+    public Task MovePrimaryFromAsync(string node, CancellationToken token) => RunAsync(
+        async cluster => (await cluster.GetClusterAsync(token)).Primary == node
+            ? await cluster.PrepareAsync(new FailoverRequest { Why = $"{node} is being replaced", Actor = request.Actor }, token)
+            : null,
+        token);
+
+    private async Task<bool> IsArchivingAsync(CancellationToken token) => !(await ValuesAsync("archive_mode", token)).Contains("off");
+
+    private Task<string?[]> ValuesAsync(string name, CancellationToken token) => UseAsync(async cluster =>
+        (await cluster.Settings.ListAsync(token)).Settings.Where(setting => setting.Name == name).Select(string? (s) => s.Value).ToArray());
+
+    private static PgClusterException? ErrorOf(OperationReport report) => report.Outcome == OperationOutcome.Succeeded
+        ? null
+        : new PgClusterException(report.ErrorReason ?? Reason.RolledBack, report.Error ?? $"{report.Kind} had the outcome {report.Outcome}")
+        {
+            Remedy = report.Remedy,
+        };
+}

@@ -1,0 +1,42 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Hosts;
+
+/// <summary>Waits until <c>Test-PgCluster</c> passes. A failure that the cluster had before the operation is only reported.</summary>
+internal sealed class ClusterVerification(TimeProvider time)
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
+
+    // Some warnings after the start of a service end within seconds.
+    private static readonly TimeSpan WarningsSettle = TimeSpan.FromSeconds(15);
+
+    // These follow from the state of the hosts, so a repeated operation must not excuse them.
+    private static readonly string[] Required = ["BackupNode", "CertificateExpiry", "ClusterPolicy", "HostLoss"];
+
+    /// <summary>The checks before the operation; null if they could not run.</summary>
+    public IReadOnlyList<PreflightCheck>? Before { get; set; }
+
+    /// <summary>The checks that did not pass at the end.</summary>
+    public IReadOnlyList<PreflightCheck> Remaining { get; private set; } = [];
+
+    /// <param name="isDegraded">True if hosts are known to be down. Then no check is required to pass.</param>
+    public async Task<string> RunAsync(ClusterConnection cluster, bool isDegraded, CancellationToken cancellationToken)
+    {
+        var began = time.GetTimestamp();
+        await time.UntilAsync(Timeout, async () =>
+        {
+            Remaining = [.. (await cluster.CheckAsync(cancellationToken)).Where(check => check.Status != CheckStatus.Passed)];
+            var open =
+                Remaining.FirstOrDefault(c => c.Status == CheckStatus.Failed && !isDegraded && (Required.Contains(c.Name) || IsNew(c)))
+                ?? Remaining.FirstOrDefault(c => time.GetElapsedTime(began) < WarningsSettle && c.Name != BackupCheckup.Configured
+                    && (Before?.Contains(c) != true || c.Status == CheckStatus.Failed));
+            return open is null
+                ? null
+                : new PgClusterException(open.Reason == Reason.LockHeld ? Reason.PreflightFailed : open.Reason, open.InOneLine());
+        }, cancellationToken);
+        return Remaining.Count == 0 ? "no warnings" : $"warnings: {string.Join(", ", Remaining.Select(check => check.Name).Distinct())}";
+    }
+
+    private bool IsNew(PreflightCheck check) =>
+        Before?.Any(old => (old.Name, old.Node, old.Status) == (check.Name, check.Node, check.Status)) != true;
+}

@@ -1,0 +1,120 @@
+namespace PgCluster.Hosts;
+
+/// <summary>The hosts that an operation works on, and the orders that give them the state of the cluster directory.</summary>
+internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeProvider time)
+{
+    private readonly PackageFile[] _packages = [.. request.Packages.Select(path => new PackageFile(path))];
+
+    public NextCredentials Next { get; } = new(folder, time);
+
+    /// <summary>In the order in which they are updated.</summary>
+    public List<ManagedHost> Hosts { get; } = [];
+
+    public IReadOnlyList<string> Names => [.. Hosts.Select(host => host.Name)];
+
+    public IReadOnlyList<ManagedHost> Nodes => Hosts.FindAll(host => RolesOf(host.Name).Node is not null);
+
+    public IReadOnlyList<string> Excluded => field ??= [.. request.Excluded.Select(name => Known(name).Name)];
+
+    /// <summary>False while the passwords are being replaced.</summary>
+    public bool SendsPasswords { get => field && !Next.ArePasswordsPending; set; } = true;
+
+    /// <summary>The hosts that are out of service.</summary>
+    public IReadOnlyCollection<string> Suspended { get; set; } = [];
+
+    public IReadOnlyList<string> WithoutEtcdData =>
+        [.. Hosts.Where(host => !host.Survey.UsedPaths.Contains(EtcdLog(folder.Config.Name))).Select(h => h.Name)];
+
+    public ManagedHost this[string name] => Hosts.First(host => host.Name == name);
+
+    public HostRoles RolesOf(string name) => new(folder.Config, name);
+
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
+    public HostRoles Known(string name) => HostRoles.Find(folder.Config, name) ?? throw new PgClusterException(
+        Reason.NodeNotFound,
+        $"no host is named {name}; the hosts are {string.Join(", ", HostRoles.All(folder.Config).Select(h => h.Name))}")
+    {
+        Target = name,
+    };
+
+    public static string EtcdLog(string cluster) => EtcdSettings.DataDirectory(cluster) + "/member/wal";
+
+    public HostNeeds NeedsOf(HostRoles host, int? postgresVersion) =>
+        new(postgresVersion, [.. _packages.Select(p => p.Architecture)], folder.Authorities.Certificate(ClusterAuthorities.Cluster))
+        {
+            Postgres = host.Node is not null, Pooler = host.Pooler is not null, Etcd = host.RunsEtcd, NewServerPort = host.Node?.Port,
+        };
+
+    public async Task<ManagedHost> SurveyAsync(SshTarget target, string script, CancellationToken cancellationToken)
+    {
+        var survey = await new SshHost(target, time).SurveyAsync(script, cancellationToken);
+        return new(survey, Array.Find(_packages, package => package.Architecture == survey.Architecture), time);
+    }
+
+    public Task<ManagedHost> SurveyAsync(SshTarget target, CancellationToken cancellationToken) =>
+        SurveyAsync(target, SurveyOf(folder.Config, []), cancellationToken);
+
+    /// <param name="paths">Files and folders that may have content.</param>
+    public static string SurveyOf(ClusterConfig config, IEnumerable<string> paths) =>
+        HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths])
+        + (config.Backup is { IsDirectory: true } backup
+            ? HostScripts.SurveyRepository(backup.Repository, backup.Stanza.Length > 0 ? backup.Stanza : config.Name)
+            : "");
+
+    /// <summary>Adds the hosts of the directory, and returns why any of them cannot be changed.</summary>
+    public async Task<IEnumerable<PreflightCheck>> AddAllAsync(IEnumerable<string> except, CancellationToken cancellationToken)
+    {
+        var targets = folder.Hosts.ExceptBy([.. except, .. Excluded], host => host.Name).Select(folder.TargetOf).ToList();
+        var hosts = await Task.WhenAll(targets.Select(target => SurveyAsync(target, cancellationToken)));
+        Hosts.AddRange(hosts.OrderBy(host => host.Survey.Servers.Any(server => server.IsPrimary)));
+        return hosts.Length == 0
+            ? throw new PgClusterException(Reason.InvalidArgument, "no host is left to work on; exclude fewer hosts")
+            : hosts.Select(ObstacleOf).OfType<PreflightCheck>();
+    }
+
+    /// <summary>True if the host has this cluster's CA, and a certificate with its name.</summary>
+    public bool IsOurs(ManagedHost host) => host.HasOwnName && host.Survey.Pem("tls/ca.pem") is { Length: > 0 } trusted
+        && (Next.KnownAuthorities.Count == 0 || Next.KnownAuthorities.Any(authority => PemText.Contains(trusted, authority)));
+
+    public HostOrder Order(HostTask task, string name) => new(task, name, folder.Document.Text)
+    {
+        KeepsStopped = Suspended.Contains(name),
+        RestrictsPeers = Hosts.Exists(host => host.Survey.RestrictsEtcdPeers),
+        Files = task switch
+        {
+            HostTask.Credentials or HostTask.RestartEtcd => [.. folder.Authorities.FilesOf(RolesOf(name))],
+            HostTask.Configure =>
+            [
+                .. folder.Authorities.FilesOf(RolesOf(name)),
+                .. folder.FilesOf(RolesOf(name)).Where(file => SendsPasswords || folder.NameOf(file.Path) != "pgpass"),
+            ],
+            _ => [],
+        },
+    };
+
+    /// <summary>The orders that give a host its declared state, apart from a restart of etcd.</summary>
+    public HostOrder[] UpdateOf(string name) => [Order(HostTask.Install, name), Order(HostTask.Configure, name)];
+
+    public async Task<Dictionary<string,
+    HostResult[]>> PreviewAsync(Func<string, HostOrder[]> orders, CancellationToken cancellationToken) =>
+        Names.Zip(await Task.WhenAll(Hosts.Select(host => host.PreviewAsync(orders(host.Name), cancellationToken)))).ToDictionary();
+
+    /// <summary>Runs on all the hosts at once.</summary>
+    public static Task RunAsync(IEnumerable<ManagedHost> hosts, Func<string, HostOrder> order, CancellationToken cancellationToken) =>
+        Task.WhenAll(hosts.Select(host => host.RunAsync([order(host.Name)], cancellationToken)));
+
+    public PreflightCheck? ObstacleOf(ManagedHost host) => host.Obstacle switch
+    {
+        { Reason: Reason.HostUnreachable } down => down with
+        {
+            Remedy = $"{down.Remedy}; if the host is lost, replace it with Add-PgClusterNode -Install -Replace {host.Name}, "
+                + $"or skip it with -ExcludeNode {host.Name}",
+        },
+        null when !IsOurs(host) => new("HostIdentity", CheckStatus.Failed,
+            $"{host.Survey.Target.Destination} does not have the certificate that {folder.Path} has issued to {host.Name}",
+            "check the file ssh-targets, and that this directory is not an old copy; "
+                + $"for an empty host, run Add-PgClusterNode {host.Name} -Install",
+            Reason.ForeignServer),
+        var other => other ?? HostChecks.Clock(host.Survey),
+    };
+}

@@ -1,0 +1,132 @@
+using PgCluster.Adapters.Postgres;
+
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// The shell scripts that inspect a host and bring <c>pgcluster</c> to it. That program makes all other changes.
+/// </summary>
+internal static class HostScripts
+{
+    public const string AptOptions = "-qq -y --no-install-recommends -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold";
+
+    public const string RemovePackage = $"""
+        ! dpkg --status pgcluster >/dev/null 2>&1 || apt-get {AptOptions} purge pgcluster
+        rm -f {PackageRecord}
+        systemctl daemon-reload
+        """;
+
+    /// <summary>Runs before sudo, which would remove SSH_CONNECTION.</summary>
+    public const string Login = """
+        set -- $SSH_CONNECTION
+        echo
+        echo "address=$3"
+        echo "time=$(date +%s)"
+        echo "hostname=$(uname -n | cut -d. -f1)"
+        [ "$(id -u)" = 0 ] || sudo -n true
+        """;
+
+    private const string PackageRecord = "/var/lib/pgcluster-package.sha256";
+
+    /// <summary>Prints the lines of a <see cref="HostSurvey"/>.</summary>
+    public static string Survey(IEnumerable<string> paths) => $$"""
+        . /etc/os-release
+        echo "system=$PRETTY_NAME"
+        echo "family=$ID ${ID_LIKE:-}"
+        [ ! -d /run/systemd/system ] || echo systemd=yes
+        command -v apt-get >/dev/null || exit 0
+        echo "architecture=$(dpkg --print-architecture)"
+        dpkg-query --show -f '${db:Status-Status} package=${Version}\n' pgcluster 2>/dev/null | sed -n 's/^installed //p'
+        echo "package_hash=$(cat {{PackageRecord}} 2>/dev/null)"
+        awk '/^MemTotal:/ { printf "memory=%.0f\n", $2 * 1024 }' /proc/meminfo
+        echo "memory=$(cat /sys/fs/cgroup/memory.max 2>/dev/null)"
+        getent passwd | cut -d: -f1,3 | sed 's/^/user=/'
+
+        for port in $(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "0A" { sub(/.*:/, "", $2); print $2 }'); do
+            echo "port=$((0x$port))"
+        done
+        for path in {{string.Join(' ', paths.Select(Quote))}}; do
+            [ -z "$(ls -A "$path" 2>/dev/null | grep -vx lost+found)" ] || echo "used=$path"
+        done
+        ! grep -qs '^ETCD_' /etc/default/etcd || echo used=/etc/default/etcd
+        ! grep -qsx {{EtcdSettings.PeerRestriction}} /etc/default/etcd || echo peers=restricted
+        for file in tls/ca.pem tls/host.pem etcd/ca.pem etcd/host.pem ../etcd/host.pem; do
+            echo "$file=$(base64 --wrap=0 {{HostTexts.Folder}}/$file 2>/dev/null)"
+        done
+        ! command -v pg_lsclusters >/dev/null || pg_lsclusters --no-header | awk '{ print "instance=" $1 "/" $2 " " $3 }'
+
+        for socket in /var/run/postgresql/.s.PGSQL.*[0-9]; do
+            # PgBouncer has a socket here too, but no lock file.
+            [ -f "$socket.lock" ] || continue
+            runuser -u postgres -- env PGCONNECT_TIMEOUT=10 PGOPTIONS={{Quote(OwnSession.Options)}} \
+                psql -XAtqw -h /var/run/postgresql -p "${socket##*.}" -d postgres 2>/dev/null <<'SQL' || true
+        SELECT concat_ws('|', 'server=' || current_setting('port'), current_setting('server_version_num'), pg_is_in_recovery(),
+            system_identifier, current_setting('data_directory'), current_setting('config_file')) FROM pg_control_system();
+        SELECT 'database=' || datname FROM pg_database WHERE NOT datistemplate AND datname !~ '[[:cntrl:]]' ORDER BY 1;
+        SELECT 'role=' || rolname FROM pg_roles WHERE rolname !~ '[[:cntrl:]]';
+        SELECT 'md5=' || rolname FROM pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%' AND rolname !~ '[[:cntrl:]]';
+        SELECT 'tablespace=' || path FROM pg_tablespace, pg_tablespace_location(oid) AS path WHERE path ~ '^/[^[:cntrl:]]*$';
+        SELECT 'archive=' || current_setting('archive_mode');
+        SELECT 'buffers=' || pg_size_bytes(current_setting('shared_buffers'));
+        SELECT 'delay=' || setting FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND pg_is_in_recovery();
+        SQL
+        done
+
+        """;
+
+    /// <summary>The further lines for a new host. If it has no package lists, they are read into a temporary folder.</summary>
+    public static string SurveyNewHost(string dataDirectory) => $$"""
+        echo "disk=$(df -B1 --output=size {{Quote(dataDirectory)}} /var/lib/postgresql /var/lib 2>/dev/null | sed -n 2p)"
+        lists='-o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache='
+        if ! apt-cache $lists show postgresql 2>/dev/null | grep -q '^Filename:'; then
+            temporary=$(mktemp -d)
+            trap 'rm -rf "$temporary"' EXIT
+            chmod 755 "$temporary"
+            lists="$lists -o Dir::State::Lists=$temporary"
+            apt-get -qq $lists update >&2 || true
+        fi
+        apt-cache $lists show --no-all-versions '^postgresql-[0-9]+$' '^pgbouncer$' '^etcd-server$' 2>/dev/null |
+            awk '/^Package:/ { name = $2 } /^Version:/ { print "offer=" name " " $2 }'
+        apt-cache $lists depends postgresql 2>/dev/null | sed -n 's/.*Depends: \(postgresql-[0-9]*\)$/default=\1/p'
+
+        """;
+
+    /// <summary>The further lines about a repository. On NFS, only the owner of its directory may be able to read it.</summary>
+    public static string SurveyRepository(string path, string stanza) => $$"""
+        set -- {{Quote(path)}} {{Quote($"{path}/archive/{stanza}")}}
+        owner=$(stat -Lc %u "$1" 2>/dev/null || echo 0)
+        as_owner() { setpriv --reuid "$owner" "$@" 2>/dev/null; }
+        echo "repository_mount=$(df --output=target "$1" "$(dirname "$1")" 2>/dev/null | sed -n 2p)"
+        echo "stanza_owner=$(as_owner stat -c %u "$2")"
+        echo "stanza_info=$(as_owner base64 --wrap=0 "$2/archive.info")"
+
+        """;
+
+    public static string InstallPackage(PackageFile package) => $"""
+        {Upload(package)}
+        dpkg --force-confold --configure --pending || true
+        apt-get {AptOptions} install --reinstall "$work/pgcluster.deb"
+        echo {package.Hash} >{PackageRecord}
+        """;
+
+    /// <param name="package">A package whose program runs instead of the installed one, from a temporary folder.</param>
+    public static string RunOrders(string json, PackageFile? package) => $"""
+        {(package is null ? "work=" : $"{Upload(package)}\ndpkg-deb --extract \"$work/pgcluster.deb\" \"$work\"")}
+        echo
+        "$work/usr/bin/pgcluster" host setup --orders <<'END'
+        {json}
+        END
+        """;
+
+    /// <summary>A word of the shell.</summary>
+    public static string Quote(string text) => $"'{text.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+
+    // /tmp may be mounted with noexec.
+    private static string Upload(PackageFile package) => $"""
+        work=$(mktemp -d /var/lib/pgcluster-upload.XXXXXX)
+        trap 'rm -rf "$work"' EXIT
+        chmod 755 "$work"
+        base64 --decode >"$work/pgcluster.deb" <<'END'
+        {Convert.ToBase64String(package.Content)}
+        END
+        """;
+}

@@ -1,0 +1,78 @@
+using System.Text.Json;
+
+namespace PgCluster.Hosts;
+
+/// <summary>A host that was surveyed, and takes orders over ssh.</summary>
+/// <param name="package">Null if the workstation has none for its architecture.</param>
+internal sealed class ManagedHost(HostSurvey survey, PackageFile? package, TimeProvider time)
+{
+    private readonly SshHost _ssh = new(survey.Target, time);
+
+    public HostSurvey Survey => survey;
+
+    public string Name => survey.Name;
+
+    public bool HasPackage { get; private set; } = (package?.Version, package?.Hash) == (survey.PackageVersion, survey.PackageHash);
+
+    public IEnumerable<string> PackageChange => HasPackage ? [] : [$"install pgcluster {package?.Version}"];
+
+    /// <summary>Why the host cannot take orders; null if it can.</summary>
+    public PreflightCheck? Obstacle =>
+        HostChecks.Access(survey) is { Status: CheckStatus.Failed } access ? access
+        : package is null ? HostChecks.NoPackage(survey)
+        : !package.IsOfThisRelease
+            ? new("HostPackages", CheckStatus.Failed, $"the package has version {package.Version}, which is not that of this module",
+                "omit -Package, or use the module of that version", Reason.InvalidArgument)
+        : package.IsOlderThan(survey.PackageVersion)
+            ? new(
+                "HostPackages", CheckStatus.Failed, $"{Name} has pgcluster {survey.PackageVersion}, which is newer than {package.Version}",
+                "upgrade the module on this machine", Reason.NotSupportedHere)
+        : null;
+
+    /// <summary>True if the host's own certificate has its name, so that ssh has not reached another host of the cluster.</summary>
+    public bool HasOwnName => (CertifiedName ?? Name) == Name;
+
+    /// <summary>Null if the host has no certificate.</summary>
+    public string? CertifiedName => PemText.Read(survey.Pem("tls/host.pem"))?.Names[0];
+
+    public bool HasExpiredCertificate => ((string[])["tls/host.pem", "etcd/host.pem", "../etcd/host.pem"])
+        .Any(file => PemText.Read(survey.Pem(file))?.ExpiresAt < time.GetUtcNow());
+
+    public async Task InstallPackageAsync(CancellationToken cancellationToken)
+    {
+        if (!HasPackage)
+        {
+            await _ssh.RunAsync(HostScripts.InstallPackage(package!), cancellationToken);
+            HasPackage = true;
+        }
+    }
+
+    public Task<HostResult[]> PreviewAsync(IEnumerable<HostOrder> orders, CancellationToken cancellationToken) =>
+        SendAsync([.. orders.Select(order => order with { IsPreview = true })], "", cancellationToken);
+
+    /// <returns>What was done.</returns>
+    public async Task<string> RunAsync(HostOrder[] orders, CancellationToken cancellationToken)
+    {
+        await InstallPackageAsync(cancellationToken);
+        var results = await SendAsync(orders, "", cancellationToken);
+        return results.SelectMany(result => result.Checks).FirstOrDefault(check => check.Status == CheckStatus.Failed) is { } failed
+            ? throw new PgClusterException(failed.Reason, failed.InOneLine()) { Target = Name }
+            : string.Join("; ", results.SelectMany(result => result.Changes));
+    }
+
+    /// <summary>One script runs the order and removes the package, because a host without its files is no longer recognized.</summary>
+    public Task UninstallAsync(HostOrder order, CancellationToken cancellationToken) =>
+        SendAsync([order], $"\n{{\n{HostScripts.RemovePackage}\n}} >/dev/null", cancellationToken);
+
+    public async Task<IReadOnlyList<FileCopy>> ReadFilesAsync(CancellationToken cancellationToken) =>
+        (await PreviewAsync([new(HostTask.Read, Name, null)], cancellationToken))[0].Files;
+
+    private async Task<HostResult[]> SendAsync(HostOrder[] orders, string afterwards, CancellationToken cancellationToken)
+    {
+        var json = JsonSerializer.Serialize(orders, HostJson.Default.HostOrderArray);
+        var output = await _ssh.RunAsync(HostScripts.RunOrders(json, HasPackage ? null : package) + afterwards, cancellationToken);
+
+        // A login banner may precede the result.
+        return JsonSerializer.Deserialize(output.Trim().Split('\n')[^1], HostJson.Default.HostResultArray)!;
+    }
+}

@@ -1,0 +1,98 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Adapters.Etcd;
+
+namespace PgCluster.Hosts;
+
+/// <summary>Makes the members and users of etcd match the cluster directory.</summary>
+internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimeProvider time)
+{
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>The declared members; none if etcd runs elsewhere.</summary>
+    public IReadOnlyDictionary<string, Uri> Members => EtcdPlacement.Current(folder.Config);
+
+    /// <summary>False if the users of etcd are an administrator's.</summary>
+    public bool ManagesUsers => Members.Count > 0 && folder.Config.Etcd.User.Length == 0;
+
+    /// <summary>A directory of version 0.2.0 has no certificate for root. Its etcd has no roles either.</summary>
+    public EtcdAdministration Open() => new(
+        folder.Config, File.Exists(Path.Combine(folder.Authorities.RootFolder, "host.pem"))
+            ? folder.Authorities.RootFolder
+            : folder.In("etcd"), time);
+
+    public async Task<bool> HasMembersAsync(IReadOnlyDictionary<string, Uri> wanted, CancellationToken cancellationToken)
+    {
+        using var etcd = Open();
+        return wanted.Count == 0 || EtcdMembership.AreEqual(await etcd.ListAsync(cancellationToken), wanted);
+    }
+
+    /// <summary>The declared members that are not part of a quorum.</summary>
+    public async Task<IReadOnlyList<string>> UnhealthyAsync(CancellationToken cancellationToken)
+    {
+        using var etcd = Open();
+        return [.. Members.Keys.Except(await etcd.HealthyAsync(Members, cancellationToken))];
+    }
+
+    /// <summary>The configuration file gets the new endpoints only after they work.</summary>
+    public async Task ChangeMembersAsync(
+        IReadOnlyDictionary<string, Uri> wanted, IReadOnlyCollection<string> emptied, CancellationToken cancellationToken)
+    {
+        folder.RenewCertificates();
+        using var etcd = Open();
+        folder.Document = folder.Document.WithEtcd(wanted);
+        folder.RenewCertificates();
+        await new EtcdMembership(etcd, wanted, JoinAsync, time).ApplyAsync(emptied, cancellationToken);
+        folder.Save();
+
+        Task JoinAsync(string host, string members) =>
+            StartAsync(fleet.Order(HostTask.JoinEtcd, host) with { InitialCluster = members }, cancellationToken);
+    }
+
+    /// <summary>Runs an order for etcd on a host that may lack its package or certificates.</summary>
+    public Task StartAsync(HostOrder order, CancellationToken cancellationToken) => fleet[order.Name].RunAsync(
+        [fleet.Order(HostTask.Install, order.Name), fleet.Order(HostTask.Credentials, order.Name), order], cancellationToken);
+
+    /// <summary>The users whose role is not the declared one.</summary>
+    public async Task<IReadOnlyList<string>> OutdatedUsersAsync(CancellationToken cancellationToken)
+    {
+        using var etcd = Open();
+        return await new EtcdUsers(etcd, folder.Config.Etcd.Namespace, cancellationToken)
+            .PlanAsync(StoreAccess.Users(folder.Config, folder.Readers));
+    }
+
+    /// <inheritdoc cref="EtcdUsers.ApplyAsync"/>
+    public Task UpdateUsersAsync(bool enforces, CancellationToken cancellationToken) =>
+        !ManagesUsers ? Task.CompletedTask : time.UntilAsync(
+        StartTimeout,
+        async () =>
+        {
+            using var etcd = Open();
+            var users = new EtcdUsers(etcd, folder.Config.Etcd.Namespace, cancellationToken);
+            await users.PlanAsync(StoreAccess.Users(folder.Config, folder.Readers));
+            await users.ApplyAsync(enforces);
+            return null;
+        },
+        cancellationToken);
+
+    public Task<bool> AreRolesEnforcedAsync(CancellationToken cancellationToken) =>
+        UseAsync(store => EtcdRolesCheck.AreEnforcedAsync(store.Client, cancellationToken));
+
+    public Task<bool> HasBackupAsync(CancellationToken cancellationToken) =>
+        UseAsync(async store => (await BackupRecords.ReadAsync(store, cancellationToken)).Status?.Newest is not null);
+
+    /// <summary>The names below a prefix.</summary>
+    public Task<string[]> ListAsync(string prefix, CancellationToken cancellationToken) =>
+        UseAsync(async store => (await store.ListAsync(prefix, cancellationToken)).Entries.Select(e => e.Key[prefix.Length..]).ToArray());
+
+    /// <summary>The configuration with the nodes that etcd records.</summary>
+    public Task<ClusterConfig> ReadMembershipAsync(CancellationToken cancellationToken) =>
+        UseAsync(async store => MemberOverlay.Apply(folder.Config, await Engine.State.Members.ReadAsync(store, cancellationToken)));
+
+    // The first connections of a process are slow, and no lease depends on these calls.
+    private async Task<T> UseAsync<T>(Func<EtcdStore, Task<T>> call)
+    {
+        var options = StoreOptions.From(folder.Config) with { Timeout = TimeSpan.FromSeconds(15) };
+        await using var store = new EtcdStore(options, time, NullLogger.Instance);
+        return await call(store);
+    }
+}

@@ -1,0 +1,70 @@
+namespace PgCluster.Hosts;
+
+/// <summary>The CAs and passwords that are replacing those of a cluster directory. Their files record how far that has come.</summary>
+internal sealed class NextCredentials(ClusterFolder folder, TimeProvider time)
+{
+    private readonly string _next = folder.In("next-ca");
+    private readonly string _accepted = folder.In("next-ca.accepted");
+    private readonly string _passwords = folder.In("next-pgpass");
+
+    public ClusterAuthorities Authorities => new(_next, time);
+
+    /// <summary>True while the hosts may have certificates of either CA.</summary>
+    public bool AreCertificatesPending => Directory.Exists(_next) || Directory.Exists(_accepted);
+
+    /// <summary>True until the replacement has ended. The hosts may have either set of passwords.</summary>
+    public bool ArePasswordsPending => File.Exists(_passwords);
+
+    public bool AreCertificatesDistributed => ArePasswordsPending && !Directory.Exists(_next);
+
+    /// <summary>The certificates of the cluster's present and next CA. There are none if the directory was lost.</summary>
+    public IReadOnlyList<string> KnownAuthorities => !folder.Authorities.Exist && !AreCertificatesDistributed ? [] :
+        [.. new[] { folder.Authorities, Authorities, new(_accepted, time) }.Select(a => a.Certificate(ClusterAuthorities.Cluster))];
+
+    public string PasswordText => PrivateFiles.Read(_passwords);
+
+    /// <summary>The roles whose passwords are PgCluster's own.</summary>
+    public IEnumerable<string> Roles => new[] { folder.Config.Postgres.User, folder.Config.Postgres.ReplicationUser }.Distinct();
+
+    public void Create()
+    {
+        if (!Directory.Exists(_next))
+        {
+            var draft = new ClusterAuthorities(_next + ".draft", time);
+            PrivateFiles.DeleteDirectory(_next + ".draft");
+            draft.Renew(folder.Config);
+            if (folder.Authorities.Exist)
+            {
+                draft.CrossSign(folder.Authorities);
+            }
+
+            Directory.Move(_next + ".draft", _next);
+        }
+
+        Authorities.Renew(folder.Config);
+        if (!ArePasswordsPending)
+        {
+            PrivateFiles.Write(_passwords, ClusterFolder.NewPasswords(Roles));
+        }
+    }
+
+    /// <summary>Replaces the directory's CAs, after every host has received its new certificates.</summary>
+    public void AcceptAuthorities()
+    {
+        if (Directory.Exists(_next))
+        {
+            Directory.Move(_next, _accepted);
+        }
+
+        foreach (var (authority, _) in ClusterAuthorities.All.Where(a => Directory.Exists(Path.Combine(_accepted, a.Authority))))
+        {
+            PrivateFiles.DeleteDirectory(folder.In(authority));
+            Directory.Move(Path.Combine(_accepted, authority), folder.In(authority));
+        }
+
+        PrivateFiles.DeleteDirectory(_accepted);
+        folder.RenewCertificates();
+    }
+
+    public void Finish() => DurableFile.Delete(_passwords);
+}

@@ -1,0 +1,24 @@
+using System.Security.Cryptography;
+
+namespace PgCluster.Hosts;
+
+/// <summary>A Debian package of PgCluster, named pgcluster_VERSION_ARCHITECTURE.deb.</summary>
+internal sealed class PackageFile(string path)
+{
+    private readonly string[] _parts = Path.GetFileNameWithoutExtension(path).Split('_');
+
+    public string Version => _parts[1];
+
+    public string Architecture => _parts[^1];
+
+    public byte[] Content => field ??= File.ReadAllBytes(path);
+
+    public string Hash => field ??= Convert.ToHexStringLower(SHA256.HashData(Content));
+
+    /// <summary>Only the program of this module's release understands its orders.</summary>
+    public bool IsOfThisRelease => Release(Version)?.ToString() == typeof(PackageFile).Assembly.GetName().Version!.ToString(3);
+
+    public bool IsOlderThan(string? version) => Release(Version) < Release(version);
+
+    private static Version? Release(string? text) => System.Version.TryParse(text?.Split('-', '~', '+')[0], out var number) ? number : null;
+}

@@ -1,0 +1,73 @@
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// A host that is reached with the system's <c>ssh</c>. Scripts and files travel on standard input, so no secret is an argument.
+/// </summary>
+internal sealed class SshHost(SshTarget target, TimeProvider time)
+{
+    // The caller's step has the timeout that counts.
+    private static readonly TimeSpan Unlimited = TimeSpan.FromDays(1);
+    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromMinutes(3);
+
+    private const int SshFailure = 255;
+
+    // A run that was interrupted may have left its script running.
+    private const string Exclusive = "flock --close /run/pgcluster-setup.lock";
+
+    /// <summary>Reads what the host has, and changes nothing.</summary>
+    /// <param name="script">The surveys of <see cref="HostScripts"/>.</param>
+    public async Task<HostSurvey> SurveyAsync(string script, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var askedAt = time.GetUtcNow();
+            var login = await SendAsync("sh", HostScripts.Login, SurveyTimeout, cancellationToken);
+            if (login.ExitCode != 0)
+            {
+                return login.ExitCode == SshFailure
+                    ? new(target, "", askedAt) { Unreachable = Cause(login) }
+                    : new(target, login.Output, askedAt) { Unprivileged = Cause(login) };
+            }
+
+            var survey = await SendAsync(AsRoot("sh -e"), Whole(script), SurveyTimeout, cancellationToken);
+            return new(target, login.Output + survey.Output, askedAt) { Unreachable = survey.ExitCode == 0 ? null : Cause(survey) };
+        }
+        catch (PgClusterException e) when (e.Reason == Reason.StepTimeout)
+        {
+            return new(target, "", time.GetUtcNow()) { Unreachable = e.Message };
+        }
+    }
+
+    /// <summary>Runs a shell script as root, and returns its output.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.HostUnreachable"/>, <see cref="Reason.HostSetupFailed"/>.</exception>
+    public async Task<string> RunAsync(string script, CancellationToken cancellationToken)
+    {
+        var result = await SendAsync(AsRoot($"{Exclusive} sh -e"), Whole(script), Unlimited, cancellationToken);
+        return result.ExitCode == 0
+            ? result.Output
+            : throw new PgClusterException(
+                result.ExitCode == SshFailure ? Reason.HostUnreachable : Reason.HostSetupFailed,
+                $"on {target.Name}: {Cause(result)}") { Target = target.Name };
+    }
+
+    private Task<ProgramResult> SendAsync(string command, string input, TimeSpan timeout, CancellationToken cancellationToken) =>
+        ProgramRunner.RunAsync(
+            new ProgramCommand(
+                "ssh",
+                ["-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10", "--", target.Destination, command])
+            {
+                Input = input.ReplaceLineEndings("\n"),
+            },
+            timeout, time, cancellationToken);
+
+    private static string AsRoot(string command) => $"sh -c '[ \"$(id -u)\" = 0 ] || set -- sudo -n \"$@\"; exec \"$@\"' sh {command}";
+
+    /// <summary>
+    /// The shell reads a group to its end before it runs it: a script that was cut off does nothing, and no command reads the rest.
+    /// </summary>
+    private static string Whole(string script) =>
+        $"{{\ncd /\numask 022\nexport LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1\n{script}\n}} </dev/null\n";
+
+    private static string Cause(ProgramResult result) => string.Join("; ", (result.Error.Trim().Length > 0 ? result.Error : result.Output)
+        .Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).TakeLast(5));
+}

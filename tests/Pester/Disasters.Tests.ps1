@@ -1,0 +1,47 @@
+BeforeDiscovery {
+    . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+    $possible = Test-Bed
+}
+
+Describe 'Two nodes and a witness' -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $seen = Invoke-Scenario Disasters
+    }
+
+    It 'survive the loss of the primary, and keep their passwords from the witness' {
+        $seen.Voters | Should -Be pg01, pg02, pg03
+        $seen.WitnessFiles | Should -Be cluster.toml, environment, etcd, tls
+        $seen.Survived | Should -BeTrue
+    }
+
+    It 'rebuild etcd only without hosts that are named and down' {
+        $seen.NotLost | Should -Match 'check HostLost'
+        $seen.NotNamed | Should -Match 'check HostReachable.*-LostNode'
+    }
+
+    It 'return to three members of etcd after an interrupted repair' {
+        $seen.RepairKills | Should -Contain rebuild
+        $seen.Members | Should -Be pg01, pg02, pg04
+        $seen.Nodes | Should -Be pg01, pg02
+    }
+
+    It 'refuse a repository of another cluster, and a wrong passphrase' {
+        $seen.Occupied | Should -Match 'check BackupRepository'
+        $seen.WrongPassphrase | Should -Match 'check BackupPassphrase'
+    }
+
+    It 'come back from the repository and its passphrase' {
+        $seen.RestoreKills | Should -Contain restore
+        $seen.Rows | Should -Be 101
+    }
+
+    It 'keep their data when they are uninstalled, unless it is to be deleted' {
+        $seen.RemovalKills | Should -Contain stop
+        $seen.Running | Should -BeNullOrEmpty
+        $seen.Kept | Should -Be 101
+        $seen.Files | Should -BeNullOrEmpty
+        $seen.BackupsKept | Should -BeTrue
+    }
+}

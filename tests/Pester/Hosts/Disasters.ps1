@@ -1,0 +1,51 @@
+# Two nodes and a witness lose the quorum of etcd, and then all hosts. The restored cluster is uninstalled.
+
+function Get-Count([string] $Address) { psql -XAtc 'SELECT count(*) FROM orders' (Get-Uri $Address) }
+
+$ConfirmPreference = 'None'
+Mount-Repository
+bed boot pg01 pg02 pg03
+$null = New-PgCluster shop -Node pg01, pg02 -Witness pg03 -AllowFrom 10.0.0.0/24 -BackupRepository /mnt/backup/shop
+Install-Application
+psql -Xqc 'CREATE TABLE writes (writer text, id int); CREATE TABLE orders AS SELECT generate_series(1, 100) AS id' (Get-Uri 10.0.0.11)
+$seen.Voters = (Get-PgNodeHealth pg01).Votes.Observer | Sort-Object
+$seen.WitnessFiles = @(ssh pg03 ls /etc/pgcluster)
+$seen.Survived = Test-HostLoss (Get-Address (Get-PgCluster).Primary)
+
+Move-Primary pg01
+$seen.NotLost = "$(Get-ErrorOf { Repair-PgCluster -LostNode pg02, pg03 })"
+bed wipe pg02 pg03
+$seen.NotNamed = "$(Get-ErrorOf { Repair-PgCluster })"
+$seen.RepairKills = Invoke-Interrupted 'Repair-PgCluster -ConfigFile shop/cluster.toml -LostNode pg02, pg03'
+$null = Connect-PgCluster shop/cluster.toml
+Wait-Until { Test-Program { timeout 10 psql -Xc "INSERT INTO writes VALUES ('repaired', 1)" (Get-Uri 10.0.0.11) } } 'a write'
+
+bed boot pg02 pg04
+$null = Add-PgClusterNode pg02 -Install -ExcludeNode pg03
+$null = Add-PgClusterNode pg04 -Install -Replace pg03
+$seen.Members = Get-EtcdMember
+$seen.Nodes = (Get-PgClusterNode).Name
+
+psql -Xqc 'INSERT INTO orders VALUES (101)' (Get-Uri 10.0.0.12)
+$segment = Invoke-AsPostgres 'SELECT pg_walfile_name(pg_switch_wal())'
+Wait-Until { Test-Path "$env:BED/backup/shop/archive/shop/*/*/$segment-*" } 'the archiver'
+bed wipe pg01 pg02 pg04
+Move-Item shop/backup.passphrase passphrase
+Get-PgClusterSession | Disconnect-PgCluster
+Remove-Item shop -Recurse -Force
+
+bed boot pg05 pg06 pg07
+Set-Content wrong 'another passphrase'
+$create = 'New-PgCluster shop -Node pg05, pg06, pg07 -AllowFrom 10.0.0.0/24 -BackupRepository /mnt/backup/shop'
+$seen.Occupied = "$(Get-ErrorOf ([scriptblock]::Create($create)))"
+$seen.WrongPassphrase = "$(Get-ErrorOf ([scriptblock]::Create("$create -FromBackup -PassphraseFile wrong")))"
+$seen.RestoreKills = Invoke-Interrupted "$create -FromBackup -PassphraseFile passphrase"
+Copy-Item shop/tls/ca.pem application
+$seen.Rows = Get-Count 10.0.0.16
+
+$seen.RemovalKills = Invoke-Interrupted 'Remove-PgCluster -ConfigFile shop/cluster.toml'
+$seen.Running = @('pg05', 'pg06', 'pg07' | ForEach-Object { ssh $_ 'pgrep -lu postgres,etcd; command -v pgcluster; true' })
+$seen.Kept = ssh pg05 'cd /; p="runuser -u postgres -- /usr/lib/postgresql/15/bin"; $p/pg_ctl start -sl /tmp/log -D /var/lib/postgresql/shop && $p/psql -XAtc "SELECT count(*) FROM orders" shop'
+$null = Remove-PgCluster -ConfigFile shop/cluster.toml -RemoveData
+$seen.Files = @('pg05', 'pg06', 'pg07' | ForEach-Object { ssh $_ 'find /var/lib/postgresql /var/lib/etcd /etc/etcd -type f; find /etc /var/lib -maxdepth 1 -name "pgcluster*"' })
+$seen.BackupsKept = Test-Path "$env:BED/backup/shop/backup/shop/backup.info"

@@ -1,0 +1,70 @@
+# What each kind of credential may do, what Update-PgCluster refuses, and a host with a new disk. It runs on the newer Debian.
+
+function Get-Refusal([string] $File, [string] $Pattern, [string] $Replacement) {
+    $text = Get-Content -Raw $File
+    Set-Content $File ($text -replace $Pattern, $Replacement) -NoNewline
+    "$(Get-ErrorOf { Update-PgCluster })"
+    Set-Content $File $text -NoNewline
+}
+
+function Get-Disk { 'pg01', 'pg02' | ForEach-Object { ssh $_ 'find /etc/pgcluster /etc/etcd /var/lib/pgcluster-host -printf "%p %T@\n" | sort' } }
+
+$ConfirmPreference = 'None'
+bed boot pg01 pg02 pg03 pg04
+$null = New-PgCluster shop -Node pg01, pg02, pg03 -AllowFrom 10.0.0.0/24
+Install-Application
+$seen.System = ssh pg01 '. /etc/os-release; echo $VERSION_ID'
+$seen.OnHost = (ssh pg01 pgcluster nodes --json | ConvertFrom-Json).name
+
+$disks = Get-Disk
+$seen.Refusals = [ordered]@{
+    Unknown    = Get-Refusal shop/cluster.toml failsafe failsave
+    Moved      = Get-Refusal shop/cluster.toml /var/lib/postgresql/shop /srv/shop
+    Network    = Get-Refusal shop/cluster.toml 10.0.0.0/24 10.0.0.0/8
+    Endpoint   = Get-Refusal shop/cluster.toml ', "https://10.0.0.13:2379"' ''
+    File       = Get-Refusal shop/cluster.toml '\z' "[[notifications]]`nname = 'chat'`nurl_file = 'chat.url'"
+    Repository = Get-Refusal shop/cluster.toml '\z' "[backup]`nrepository = '/srv/backup'"
+    Password   = Get-Refusal shop/pgpass 'replicator:' 'replicator:x'
+    OtherHost  = Get-Refusal shop/ssh-targets '=pg03' '=pg02'
+    Down       = Get-Refusal shop/ssh-targets '=pg03' '=pg07'
+}
+$seen.Changed = @(Compare-Object $disks (Get-Disk) -PassThru)
+
+ssh pg02 'sed -i "s/^failsafe = true/failsafe = false/" /etc/pgcluster/cluster.toml; systemctl reload pgcluster-supervise; chmod 644 /etc/pgcluster/pgpass'
+$seen.Drift = "$(Get-Drift)"
+$seen.Corrected = Measure-Task { Update-PgCluster }
+
+$reader = (Export-PgClusterCredential monitor).ConfigFile
+$seen.ReaderChecks = @(Test-PgCluster -ConfigFile $reader -Detailed | Where-Object Status -EQ Failed | ForEach-Object { "$_" })
+$seen.ReaderErrors = { Suspend-PgCluster 1m test -ConfigFile $reader }, { Set-PgClusterNode pg03 -Weight 5 -ConfigFile $reader },
+{ Invoke-PgFailover -At (Get-Date).AddHours(1) -ConfigFile $reader }, { Invoke-PgFailover -ConfigFile $reader } | ForEach-Object { "$(Get-ErrorOf $_)" }
+$seen.ReaderEvent = Watch-PgCluster -ConfigFile $reader | ForEach-Object { if (-not (Get-PgCluster).Suspension) { $null = Suspend-PgCluster 1m test }; $_ } |
+    Where-Object Kind -EQ SuspensionBegan | Select-Object -First 1 | ForEach-Object { "$($_.Kind)" }
+$seen.Refusals.Maintenance = "$(Get-ErrorOf { Add-PgClusterNode pg04 -Install })"
+$null = Resume-PgCluster
+$seen.ReaderSettings = Invoke-Etcd monitor/etcd get, /pgcluster/shop/settings
+$seen.ReaderPorts = "$(Get-AcceptingPort 10.0.0.11 monitor)"
+
+$null = Add-PgClusterNode pg04 -Install -PoolerOnly
+$seen.ProxyFiles = @(ssh pg04 ls /etc/pgcluster)
+$seen.ProxyErrors = 'suspend --for 1m --reason test --yes', 'logs' | ForEach-Object { $command = $_; Get-Output { ssh pg04 "pgcluster $command" } }
+
+$null = Export-PgClusterCredential ann -Role Operator
+$seen.Scheduled = Measure-Client @{ proxy = Get-Uri 10.0.0.14; node = Get-Uri 10.0.0.11 } {
+    $id = (Invoke-PgFailover -At (Get-Date).AddSeconds(5) -ConfigFile ann/cluster.toml).Id
+    Wait-Until { ($seen.Caller = Get-PgClusterHistory | Where-Object Id -EQ $id | ForEach-Object { "$($_.Outcome) $($_.Certificate)" }) } 'the failover'
+} | Add-Member -PassThru Stopped ''
+
+'pg01', 'pg02', 'pg03' | ForEach-Object { ssh $_ install -d -o postgres /srv/fast/shop }
+Invoke-AsPostgres "CREATE TABLESPACE fast LOCATION '/srv/fast/shop'"
+Move-Primary pg01
+$seen.NewDisk = Measure-Task { bed wipe pg03; bed boot pg03; Add-PgClusterNode pg03 -Install } -Stopped pg03
+
+ssh pg02 'systemctl stop etcd; rm -r /var/lib/etcd/shop'
+$seen.Repaired = Measure-Task { Repair-PgCluster }
+
+$seen.Credentials = Measure-Task { Invoke-AsPostgres "ALTER ROLE postgres PASSWORD 'x'; ALTER ROLE replicator PASSWORD 'x'"; Update-PgCluster -NewCredentials }
+$seen.ThroughProxy = psql -XAtc 'SELECT 1' (Get-Uri 10.0.0.14)
+$null = Remove-PgClusterNode pg04 -Uninstall
+$seen.Members = Get-EtcdMember
+$seen.Problems = Get-Problem

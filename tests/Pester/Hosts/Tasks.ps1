@@ -1,0 +1,106 @@
+# For the scenarios that maintain the cluster shop.
+
+# Gives the hosts that boot from now on the same /mnt/backup.
+function Mount-Repository { $env:BED_OPTIONS += " --bind=$(New-Item -ItemType Directory -Force "$env:BED/backup"):/mnt/backup" }
+
+function Add-BackupSection { Add-Content shop/cluster.toml '[backup]', 'repository = "/mnt/backup/shop"', 'passphrase_file = "backup.passphrase"' }
+
+# The application has its own copies of the CA and of its password, which no command updates.
+function Install-Application {
+    $null = New-Item -ItemType Directory -Force application
+    Copy-Item shop/tls/ca.pem, shop/pgpass application
+}
+
+function Get-Address([string] $Name) { (Get-PgClusterNode $Name).Host }
+
+function Get-Uri([string] $Address, [string] $Role = (Get-Content -Tail 1 application/pgpass).Split(':')[3]) {
+    "postgresql://$Role@${Address}:6432/shop?sslmode=verify-full&sslrootcert=$PWD/application/ca.pem&passfile=$PWD/application/pgpass" +
+    '&connect_timeout=10&tcp_user_timeout=10000&keepalives_idle=2&keepalives_interval=1'
+}
+
+# Runs a task while a client writes through the pooler of each node. The pooler of -Stopped goes away meanwhile.
+function Measure-Task([scriptblock] $Task, [string] $Stopped) {
+    Write-Information "$(Get-Date -Format HH:mm:ss) $Task" -InformationAction Continue
+    $uris = [ordered]@{}
+    Get-PgClusterNode | Sort-Object { $_.Name -eq $Stopped } | ForEach-Object { $uris[$_.Name] = Get-Uri $_.Host }
+    Measure-Client $uris $Task | Add-Member -PassThru -NotePropertyMembers @{ Stopped = $Stopped }
+}
+
+function Invoke-AsPostgres([string] $Sql) { $Sql | ssh (Get-Address (Get-PgCluster).Primary) 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 shop' }
+
+# The steps of Update-PgCluster besides its verification.
+function Get-Drift { Update-PgCluster -WhatIf | Where-Object Name -NE verify | ForEach-Object { "$($_.Node): $($_.Description)" } }
+
+function Get-Output([scriptblock] $Program) {
+    $PSNativeCommandUseErrorActionPreference = $false
+    "$(& $Program 2>&1)"
+}
+
+function Test-Program([scriptblock] $Program) {
+    $null = Get-Output $Program
+    $LASTEXITCODE -eq 0
+}
+
+function Invoke-Etcd([string] $Certificates, [string[]] $Arguments) {
+    $endpoints = (Select-String 'https://[\d.:]+' shop/cluster.toml -AllMatches).Matches.Value -join ','
+    Get-Output { env -i /usr/bin/etcdctl --endpoints $endpoints --cacert shop/etcd/ca.pem --cert "$Certificates/host.pem" --key "$Certificates/host.key" @Arguments }
+}
+
+function Get-EtcdMember { (Invoke-Etcd shop/etcd member, list, --write-out=json | ConvertFrom-Json).members.name | Sort-Object }
+
+# The ports of a host that accept the credentials of a directory.
+function Get-AcceptingPort([string] $Address, [string] $Directory) {
+    $folders = [ordered]@{ '2379' = "$Directory/etcd"; '2380' = "$Directory/etcd"; '8432' = "$Directory/tls"; '8433' = "$Directory/tls" }
+    $folders.Keys | Where-Object {
+        $port, $folder = $_, $folders[$_]
+        Test-Program { curl -sSk ($port -eq 2380 ? '--http1.1' : '--http2') --noproxy $Address --max-time 20 --cert "$folder/host.pem" --key "$folder/host.key" "https://${Address}:$port/version" }
+    }
+    '5432 user=postgres', '5432 user=replicator', '6432 user=app' | Where-Object {
+        $login = $_
+        Test-Program { psql -Xwc 'SELECT 1' "host=$Address port=$login dbname=shop passfile=$Directory/pgpass" }
+    }
+}
+
+# Cuts the power of a host, and returns whether another pooler accepts a write while it is off.
+function Test-HostLoss([string] $Address) {
+    $other = Get-Uri ((Get-PgClusterNode).Host -ne $Address)[0]
+    bed cut "pg0$($Address[-1])"
+
+    # Longer than the leader lease, which a primary without a quorum of etcd could not renew.
+    Start-Sleep 12
+    try { Wait-Until { Test-Program { timeout 10 psql -Xc "INSERT INTO writes VALUES ('loss', 1)" $other } } 'a write' -BudgetSec 45; $true } catch { $false }
+    bed boot "pg0$($Address[-1])"
+    Wait-Healthy
+}
+
+# Runs a command in other processes until one finishes. Each is killed in the step that follows the first kind of step that none had
+# finished before. Returns those kinds.
+function Invoke-Interrupted([string] $Command) {
+    $script = "`$ErrorActionPreference = 'Stop'; Import-Module '$(Get-PackedModule)'; $Command -Confirm:`$false -Verbose"
+    $finished = [Collections.Generic.List[string]]::new()
+    while ($true) {
+        $start = [Diagnostics.ProcessStartInfo]::new($Pwsh[0], [string[]](@($Pwsh | Select-Object -Skip 1) + '-NoProfile', '-NonInteractive', '-Command', $script))
+        $start.RedirectStandardOutput = $true
+        $process = [Diagnostics.Process]::Start($start)
+        do { $line = $process.StandardOutput.ReadLine() } until ($null -eq $line -or ($line -cmatch 'VERBOSE: ([a-z]+)' -and $Matches[1] -notin $finished))
+        if ($null -eq $line) { break }
+        $finished.Add($Matches[1])
+        Write-Information "$(Get-Date -Format HH:mm:ss) $line" -InformationAction Continue
+        Start-Sleep -Milliseconds (600, 1200, 2400)[$finished.Count % 3]
+        $process.Kill($true)
+        $process.WaitForExit()
+    }
+
+    $process.WaitForExit()
+    if ($process.ExitCode) { throw "$Command failed after $finished" }
+    $finished
+}
+
+function Measure-Interrupted([string] $Name, [string] $Command, [string] $Stopped) {
+    $seen[$Name] = Measure-Task -Stopped $Stopped {
+        $seen["${Name}Kills"] = Invoke-Interrupted "$Command -ConfigFile shop/cluster.toml"
+        Get-PgClusterSession | Disconnect-PgCluster
+        Connect-PgCluster shop/cluster.toml
+    }
+    $seen["${Name}Drift"] = @(Get-Drift)
+}

@@ -1,0 +1,24 @@
+BeforeDiscovery {
+    . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+    $possible = Test-Bed
+}
+
+Describe 'Updates that are killed in each kind of step' -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $seen = Invoke-Scenario InterruptedUpdate
+    }
+
+    It 'end in the declared state, and disturb no client: <_>' -ForEach 'Credentials', 'Export', 'Update' {
+        $seen."${_}Kills".Count | Should -BeGreaterThan 2
+        $seen."${_}Drift" | Should -BeNullOrEmpty
+        Assert-Task $seen.$_
+    }
+
+    It 'have their whole effect' {
+        $seen.StillAccepted | Should -Be '6432 user=app'
+        $seen.Expiry | Should -Be Passed
+        $seen.Backups | Should -BeGreaterThan 0
+    }
+}

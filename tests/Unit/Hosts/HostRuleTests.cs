@@ -1,0 +1,88 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Hosts;
+
+namespace PgCluster.Tests.Unit.Hosts;
+
+public sealed class HostRuleTests
+{
+    [Theory]
+    [InlineData(4, "", "", "pg1 pg2 pg3")]
+    [InlineData(4, "pg2", "", "pg1 pg3 pg4")]
+    [InlineData(4, "pg2", "pg4", "pg1 pg3")]
+    [InlineData(5, "pg2", "", "pg1 pg3 pg4 pg5")]
+    [InlineData(7, "pg2", "", "pg1 pg3 pg4 pg5 pg6")]
+    public void A_spare_host_takes_the_place_of_a_member_of_etcd(int nodes, string departing, string down, string members) =>
+        Assert.Equal(members.Split(' '), EtcdPlacement.After(Documents.Of(nodes).Config, [departing], [down]).Keys.Order());
+
+    [Fact]
+    public void The_settings_of_etcd_keep_the_values_of_an_administrator()
+    {
+        var text = EtcdSettings.Complete("# ours\nETCD_AUTO_COMPACTION_RETENTION=5h", restrictsPeers: true);
+
+        Assert.Equal($"# ours\nETCD_AUTO_COMPACTION_RETENTION=5h\nETCD_PRE_VOTE=true\n{EtcdSettings.PeerRestriction}\n", text);
+        Assert.Equal(text, EtcdSettings.Complete(text, restrictsPeers: false));
+    }
+
+    [Fact]
+    public void A_new_host_gets_the_rules_of_another_in_the_same_place_and_takes_only_those_with_it()
+    {
+        const string Rules = "host  shop app 10.0.0.1/32 md5\nhost crm all 10.0.0.4/32 md5\nhost all all all reject\n";
+        var added = HbaEdit.AddLike(Rules, "10.0.0.1", "10.0.0.4")!;
+
+        Assert.Equal("host shop app 10.0.0.4/32 md5", added.Split('\n')[1]);
+        Assert.Equal(added, HbaEdit.AddLike(added, "10.0.0.1", "10.0.0.4"));
+        Assert.Equal(Rules, HbaEdit.RemoveLike(added, "10.0.0.1", "10.0.0.4"));
+    }
+
+    [Theory]
+    [InlineData(1, 4, "256MB", "256MB")]
+    [InlineData(24, 100, "6144MB", "5120MB")]
+    [InlineData(512, 8000, "131072MB", "16384MB")]
+    public void Memory_and_WAL_follow_the_host(long memory, long disk, string buffers, string wal)
+    {
+        var settings = ServerSizing.For(memory << 30, disk << 30);
+
+        Assert.Equal((buffers, wal), (settings["shared_buffers"], settings["max_wal_size"]));
+    }
+
+    [Theory]
+    [InlineData(CredentialRole.Reader, "/leader", "read")]
+    [InlineData(CredentialRole.Reader, "/synchronous", "read")]
+    [InlineData(CredentialRole.Reader, "/settings", "")]
+    [InlineData(CredentialRole.Reader, "/health/me", "read")]
+    [InlineData(CredentialRole.Observer, "/health/me", "read write")]
+    [InlineData(CredentialRole.Observer, "/health/me2", "read")]
+    [InlineData(CredentialRole.Proxy, "/proxies/me", "read write")]
+    [InlineData(CredentialRole.Proxy, "/master", "read")]
+    [InlineData(CredentialRole.Operator, "/settings", "write")]
+    public void A_role_writes_only_the_keys_of_its_job(CredentialRole role, string key, string access) =>
+        Assert.Equal(access, string.Join(' ',
+        from grant in StoreAccess.Grants("/shop", "me", role)
+        let order = string.CompareOrdinal("/shop" + key, grant.Key)
+        where order == 0 || (order > 0 && string.CompareOrdinal("/shop" + key, grant.End) < 0)
+        select grant.MayWrite ? "write" : "read"));
+
+    [Theory]
+    [InlineData("true", "SettingsAgent/ReadLogins", true)]
+    [InlineData("true", "OperationHost/StartOperation", false)]
+    [InlineData("true", "BackupAgent/ReadWal", false)]
+    [InlineData("false", "OperationHost/StartOperation", true)]
+    public void The_host_of_an_application_reads_only_its_logins(string limits, string method, bool isAllowed)
+    {
+        var config = Documents.Of(3).Append(ClusterBlueprint.SeparatePooler("web", "10.0.1.1")).Set("tls", "limit_proxies", limits).Config;
+
+        Assert.Equal(isAllowed, CertificateRoles.Allows(CertificateRoles.Of(config, ["web", "10.0.1.1"]), "pgcluster.v1." + method));
+        Assert.DoesNotContain(new HostRoles(config, "web").Files, file => file.Path == config.Postgres.PasswordFile);
+    }
+
+    [Theory]
+    [InlineData("", true)]
+    [InlineData("; a note\n", true)]
+    [InlineData("server_lifetime = 60\n", false)]
+    public void A_template_with_a_setting_of_an_administrator_is_theirs(string added, bool isGenerated)
+    {
+        var host = new HostRoles(Documents.Of(3).Config, "pg1");
+
+        Assert.Equal(isGenerated, GeneratedTemplate.Matches(ProductionTemplate.Text(host.Config, host.Pooler!, "1.24.1") + added, host));
+    }
+}
