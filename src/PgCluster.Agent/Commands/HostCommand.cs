@@ -18,9 +18,7 @@ internal static class HostCommand
         {
             Description = "Let a new pooler follow the roles, databases and access rules of the primary.",
         };
-
-        // The cmdlets send their orders on standard input.
-        var orders = new Option<bool>("--orders") { Hidden = true };
+        var orders = new Option<bool>("--orders") { Description = "Run the orders of a cmdlet from standard input.", Hidden = true };
         var setup = new Command("setup", $"Configures and starts etcd, PgBouncer and the agent from {UnitsConfigFile}. Safe to run again.")
         {
             node, followLogins, orders, OperationCommand.DryRun, OperationCommand.Yes,

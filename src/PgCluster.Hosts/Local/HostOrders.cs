@@ -8,8 +8,22 @@ internal static class HostOrders
     /// <returns>One line of JSON with a <see cref="HostResult"/> for each order.</returns>
     public static async Task<string> RunAsync(string json, TimeProvider time, CancellationToken cancellationToken)
     {
+        try
+        {
+            var orders = JsonSerializer.Deserialize(json, HostJson.Default.HostOrderArray) ?? [];
+            return JsonSerializer.Serialize(await RunAsync(orders, time, cancellationToken), HostJson.Default.HostResultArray);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new PgClusterException(
+                Reason.HostSetupFailed, $"{e.Message.TrimEnd('.')}; check the permissions and the free space of that path", e);
+        }
+    }
+
+    private static async Task<HostResult[]> RunAsync(HostOrder[] orders, TimeProvider time, CancellationToken cancellationToken)
+    {
         var results = new List<HostResult>();
-        foreach (var order in JsonSerializer.Deserialize(json, HostJson.Default.HostOrderArray) ?? [])
+        foreach (var order in orders)
         {
             var document = new ConfigDocument(order.Config ?? DurableFile.ReadOrEmpty(HostTexts.ConfigFile), HostTexts.ConfigFile);
             var plan = new HostPlan(new(document.Config, order.Name), order, time);
@@ -27,7 +41,7 @@ internal static class HostOrders
             }
         }
 
-        return JsonSerializer.Serialize([.. results], HostJson.Default.HostResultArray);
+        return [.. results];
     }
 
     private static Task FindChangesAsync(HostPlan plan, CancellationToken token) => plan.Order.Task switch
