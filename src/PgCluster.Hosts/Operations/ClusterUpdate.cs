@@ -42,9 +42,12 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
         {
             await (Folder.Authorities.Exist ? InspectClusterAsync(cancellationToken) : Task.CompletedTask);
         }
-        catch (PgClusterException) when (MayLackCertificates())
+        catch (PgClusterException e) when (MayLackCertificates())
         {
             // The first steps need only ssh, and install valid certificates.
+            Pass(new PreflightCheck("StoreQuorum", CheckStatus.Warning,
+                $"the members, suspensions and backups were not checked, and stopped services are started: {e.Message}",
+                "run Update-PgCluster again afterwards"));
         }
 
         DraftLimits([]);
