@@ -7,7 +7,7 @@ namespace PgCluster.Build;
 sealed class Suites(Repository repository, string? pwsh, TestSelection selection, TextWriter log)
 {
     bool NeedsDebianPackage =>
-        selection.Areas.Concat(selection.Parts.SelectMany(p => p.Areas)).Any(a => a is "Install" or "Hosts" or "ExistingHosts");
+        selection.Areas.Concat(selection.Parts.SelectMany(p => p.Areas)).Intersect(TestAreas.OnHosts).Any();
 
     /// <summary>True when tests ran and none failed.</summary>
     public async Task<bool> RunAsync(CancellationToken cancellationToken)

@@ -6,6 +6,12 @@ namespace PgCluster.Build;
 /// </summary>
 static class TestAreas
 {
+    /// <summary>The areas that install the Debian package on the test hosts.</summary>
+    public static readonly string[] OnHosts =
+    [
+        "Install", "Hosts", "ExistingHosts", "Ageing", "HostUpgrade", "Disasters", "InterruptedHosts", "InterruptedUpdates", "Privileges",
+    ];
+
     // The longest beginning of a file's path counts.
     static readonly Dictionary<string, string[]> Listed = new(StringComparer.Ordinal)
     {
@@ -31,7 +37,7 @@ static class TestAreas
         ["src/PgCluster.Agent/"] = ["Failover", "Upgrade"],
         ["src/PgCluster.Agent/Commands/"] = ["Commands", "Failover"],
         ["src/PgCluster.Client/"] = ["Client", "Failover"],
-        ["src/PgCluster.Hosts/"] = ["Hosts", "ExistingHosts", "Install", "Ageing"],
+        ["src/PgCluster.Hosts/"] = OnHosts,
         ["src/PgCluster.Cmdlets/"] = ["Module", "Pipelines"],
         ["src/PgCluster.Core/Operations/"] = ["Operations", "Failover", "Switchover", "InterruptedMoves"],
         ["src/PgCluster.Core/Postgres/"] = ["Postgres", "Switchover"],
@@ -64,7 +70,6 @@ static class TestAreas
         ["src/PgCluster.Engine/Rules/Access/"] = ["Access", "Logins", "Settings"],
         ["src/PgCluster.Engine/Rules/Archive/"] = ["Archive", "Postgres", "Failover"],
         ["src/PgCluster.Engine/Rules/Backups/"] = ["Backups", "Recoveries", "Restores"],
-        ["src/PgCluster.Engine/Rules/Hosts/"] = ["Hosts", "ExistingHosts", "Install"],
         ["src/PgCluster.Engine/Rules/Leadership/"] = ["Leadership", "Election", "Failover", "Fencing"],
         ["src/PgCluster.Engine/Rules/Poolers/"] = ["Pooling", "PgBouncer", "Switchover"],
         ["src/PgCluster.Engine/Rules/Rejoin/"] = ["Rejoin", "Postgres"],
@@ -170,7 +175,7 @@ static class TestAreas
         if (file.StartsWith("tests/Pester/", StringComparison.Ordinal))
         {
             return file.EndsWith(".Tests.ps1", StringComparison.Ordinal) ? [OfPester(file).Area]
-                : file.StartsWith("tests/Pester/Hosts/", StringComparison.Ordinal) ? ["Hosts", "ExistingHosts", "Install"]
+                : file.StartsWith("tests/Pester/Hosts/", StringComparison.Ordinal) ? OnHosts
                 : ["Module"];
         }
 

@@ -103,7 +103,7 @@ internal sealed partial class ClusterConnection
         var logins = diagnostics.CheckPoolerLoginsAsync(view, cancellationToken);
         var access = AccessBypassCheckup.RunAsync(site.Scope, view, cancellationToken);
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
-        var servers = await settings;
+        var (servers, unread) = await settings;
         var hosts = PoolerAccess.Hosts(site.Config, view.Poolers.Select(p => p.Pooler), servers.Values.SelectMany(s => s.Access ?? []));
         var checks = Checkup.Run(new CheckupFacts
         {
@@ -119,6 +119,7 @@ internal sealed partial class ClusterConnection
             Outlook = await rehearsing,
             ClockOffsets = await clocks,
             Settings = servers,
+            SettingsErrors = unread,
             Addresses = await HostAddresses.FindAsync(hosts, site.Config.Postgres.ConnectTimeout, _time, cancellationToken),
         });
         return RootCauses.Arrange(
@@ -224,13 +225,24 @@ internal sealed partial class ClusterConnection
         return asked.Where(a => a.Offset is not null).ToDictionary(a => a.Name, a => a.Offset!.Value, StringComparer.Ordinal);
     }
 
-    private static async Task<IReadOnlyDictionary<string, ObservedSettings>> ReadSettingsAsync(
+    private static async Task<(Dictionary<string, ObservedSettings> Read, Dictionary<string, string> Errors)> ReadSettingsAsync(
         ClusterSite site, CancellationToken cancellationToken)
     {
-        var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
-            (node.Name,
-                Settings: await OrNullAsync(
-                    site.Servers.ReadSettingsAsync(node, site.Config.Postgres.ConnectTimeout, cancellationToken)))));
-        return asked.Where(a => a.Settings is not null).ToDictionary(a => a.Name, a => a.Settings!, StringComparer.Ordinal);
+        var timeout = site.Config.Postgres.ConnectTimeout;
+        var reads = site.Config.Nodes.ToDictionary(n => n.Name, n => site.Servers.ReadSettingsAsync(n, timeout, cancellationToken));
+        var (read, errors) = (new Dictionary<string, ObservedSettings>(), new Dictionary<string, string>());
+        foreach (var (node, reading) in reads)
+        {
+            try
+            {
+                read[node] = await reading;
+            }
+            catch (PgClusterException e)
+            {
+                errors[node] = e.Message;
+            }
+        }
+
+        return (read, errors);
     }
 }

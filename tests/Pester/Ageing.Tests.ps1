@@ -32,7 +32,7 @@ Describe 'A cluster that ages under writers' -Tag Cluster -Skip:(-not $possible)
     }
 
     It 'accepts no old credential on any port' {
-        $seen.Accepted | Should -Be 2379, 8432, 8433, '5432 user=postgres', '5432 user=replicator', '6432 user=app'
+        $seen.Accepted | Should -Be 2379, 2380, 8432, 8433, '5432 user=postgres', '5432 user=replicator', '6432 user=app'
         $seen.StillAccepted | Should -BeNullOrEmpty
     }
 

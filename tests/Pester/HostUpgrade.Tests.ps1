@@ -30,6 +30,10 @@ Describe 'A cluster that New-PgCluster of version 0.2.0 created' -Tag Cluster -S
         $seen.OldClient | Should -Be pg01, pg02, pg03
     }
 
+    It 'keeps its etcd after a manual renewal of the certificates' {
+        $seen.AfterManualRenewal | Should -Be $true, $true, $true
+    }
+
     It 'gets poolers that follow the server' {
         $seen.ClearText | Should -BeNullOrEmpty
         $seen.NewRoleBefore | Should -Match 'authentication failed'

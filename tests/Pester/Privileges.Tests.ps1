@@ -35,6 +35,15 @@ Describe 'A cluster on Debian 13' -Tag Cluster -Skip:(-not $possible) {
         $seen.Drift | Should -Match '^pg02: .*pgpass.*leader\.failsafe'
     }
 
+    It 'changes no host while another operation holds the cluster lock' {
+        $seen.LockWarning | Should -Match 'cluster lock is held'
+        $seen.LockAfterUpdate | Should -BeNullOrEmpty
+    }
+
+    It 'calls no function of an ordinary role when it inspects a server' {
+        $seen.ShadowCalled | Should -Be f
+    }
+
     It 'lets a reader run the checks, but not change the cluster or read its secrets' {
         $seen.ReaderChecks | Should -BeNullOrEmpty
         $seen.ReaderEvent | Should -Be SuspensionBegan

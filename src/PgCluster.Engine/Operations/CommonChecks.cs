@@ -31,10 +31,12 @@ internal static class CommonChecks
 
     /// <summary>Checks that no other operation holds the cluster lock.</summary>
     public static PreflightCheck LockFree(ClusterView view, string? heldLockKey = null) => view.Lock is { } held && held.Key != heldLockKey
-        ? new("LockFree", CheckStatus.Failed,
-            $"the cluster lock is held by {OrAnotherTool(held.Holder.Name)} for {OrAnotherTool(held.Holder.Purpose)}",
-            "wait for that operation to finish", Reason.LockHeld)
+        ? LockHeld(held.Holder)
         : new("LockFree", CheckStatus.Passed, "no other operation holds the cluster lock");
+
+    public static PreflightCheck LockHeld(LockHolder holder) => new(
+        "LockFree", CheckStatus.Failed, $"the cluster lock is held by {OrAnotherTool(holder.Name)} for {OrAnotherTool(holder.Purpose)}",
+        "wait for that operation to finish", Reason.LockHeld);
 
     public static PreflightCheck NodeKnown(ClusterView view, string node) => view.Nodes.Any(n => n.Name == node)
         ? new("NodeKnown", CheckStatus.Passed, $"{node} is a node of {view.Cluster}")

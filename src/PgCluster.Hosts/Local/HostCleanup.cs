@@ -80,7 +80,9 @@ internal sealed class HostCleanup(HostPlan plan)
                 Delete(EtcdSettings.DataDirectory(Host.Config.Name), EtcdSettings.DataDirectory(Host.Config.Name) + ".before-*");
             }
 
-            Delete($"{EtcdSettings.Folder}/ca.pem", $"{EtcdSettings.Folder}/host.*", EtcdService.DropIn.Path, EtcdSettings.File);
+            Delete(
+                $"{EtcdSettings.Folder}/ca.pem", EtcdSettings.HostFiles + "*", EtcdSettings.MemberFiles + "*", EtcdService.DropIn.Path,
+                EtcdSettings.File);
         }
 
         if (Host.Pooler is { } pooler)

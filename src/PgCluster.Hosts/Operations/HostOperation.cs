@@ -64,6 +64,9 @@ internal abstract class HostOperation : Operation
             ? Fleet.Names
             : await Store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken);
         Verification.Before = await ClusterConnection.OrNullAsync(Tasks.UseAsync(cluster => cluster.CheckAsync(cancellationToken)));
+        Pass(await Store.CheckLockAsync(cancellationToken) is { } held
+            ? held with { Status = CheckStatus.Warning, Remedy = "the hosts are changed when that operation has finished" }
+            : null);
         return Pass(FolderChecks.Membership(Folder.Config, [.. running], [.. ignored, .. Fleet.Excluded]));
     }
 
@@ -85,6 +88,7 @@ internal abstract class HostOperation : Operation
         string name, string text, IReadOnlyCollection<string>? hosts, Func<CancellationToken, Task> action, TimeSpan? timeout = null) =>
         Step(name, text, hosts, timeout ?? StepTimeout, async token =>
         {
+            await (hosts is null || Verification.Before is null ? Task.CompletedTask : WaitForLockAsync(token));
             var running = action(token);
             await running;
             return running is Task<string> described ? await described : "";
@@ -116,8 +120,13 @@ internal abstract class HostOperation : Operation
         }
     }
 
-    protected void AddVerify(bool isDegraded = false) => Add("verify", "wait until Test-PgCluster passes", null,
-        token => Tasks.UseAsync(cluster => Verification.RunAsync(cluster, isDegraded || Fleet.Excluded.Count > 0, token)));
+    protected void AddVerify() => Add("verify", "wait until Test-PgCluster passes", null,
+        token => Tasks.UseAsync(cluster => Verification.RunAsync(cluster, Fleet.Excluded.Count > 0 ? Fleet.Names : null, token)));
+
+    // A step does not take the lock itself, because a leader that cannot serve clients does not step down while the lock is held.
+    private Task WaitForLockAsync(CancellationToken cancellationToken) => Time.UntilAsync(
+        StepTimeout, async () => await Store.CheckLockAsync(cancellationToken) is { } held ? new(held.Reason, held.Evidence) : null,
+        cancellationToken);
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {

@@ -14,6 +14,14 @@ internal static class EtcdSettings
 
     public const string PeerRestriction = "ETCD_PEER_CERT_ALLOWED_CN=" + MemberSubject;
 
+    /// <summary>
+    /// The name of the member's certificate and key once the peers are restricted. Scripts for a manual renewal overwrite host.pem and
+    /// host.key with a certificate that the peers would reject. A member reads those two files until its restart with the restriction.
+    /// </summary>
+    public const string MemberFiles = Folder + "/member.";
+
+    public const string HostFiles = Folder + "/host.";
+
     private static IEnumerable<string> Defaults =>
         NewClusterDefaults.Etcd.Select(option => $"ETCD_{option.Flag.Replace('-', '_').ToUpperInvariant()}={option.Value}");
 
@@ -32,7 +40,7 @@ internal static class EtcdSettings
         var url = host.EtcdMembers[host.Name];
         var (client, peer) = (EtcdPlacement.Origin(url), EtcdPlacement.PeerUrl(url));
         string[] tls =
-            ["CLIENT_CERT_AUTH=true", $"TRUSTED_CA_FILE={Folder}/ca.pem", $"CERT_FILE={Folder}/host.pem", $"KEY_FILE={Folder}/host.key"];
+            ["CLIENT_CERT_AUTH=true", $"TRUSTED_CA_FILE={Folder}/ca.pem", $"CERT_FILE={HostFiles}pem", $"KEY_FILE={HostFiles}key"];
         return HostTexts.Lines(
         [
             "# Created by pgcluster host setup, which keeps the settings that you add.",
@@ -51,7 +59,10 @@ internal static class EtcdSettings
 
     /// <summary>Adds the settings that an earlier version did not write.</summary>
     public static string Complete(string text, bool restrictsPeers) => HostTexts.Lines(
-        [.. Lines(text), .. Defaults.Concat(restrictsPeers ? [PeerRestriction] : []).ExceptBy(Lines(text).Select(NameOf), NameOf)]);
+    [
+        .. Lines(restrictsPeers ? text.Replace($"_FILE={HostFiles}", $"_FILE={MemberFiles}", StringComparison.Ordinal) : text),
+        .. Defaults.Concat(restrictsPeers ? [PeerRestriction] : []).ExceptBy(Lines(text).Select(NameOf), NameOf),
+    ]);
 
     /// <summary>Sets what etcd reads when it starts without data.</summary>
     public static string WithInitialCluster(string text, string members, bool exists)

@@ -86,8 +86,13 @@ internal sealed class ClusterAuthorities(string path, TimeProvider time)
         .. FilesOf(host.Name, HostTexts.Folder).Select(file => file.Path.EndsWith("/tls/host.pem", StringComparison.Ordinal)
             ? file with { Content = file.Content + CrossCertificates }
             : file),
-        .. host.RunsEtcd ? Files(Etcd, MemberOf(host.Name), EtcdSettings.Folder) : [],
+        .. host.RunsEtcd ? MemberFilesOf(host.Name) : [],
     ];
+
+    private IEnumerable<FileCopy> MemberFilesOf(string host) => Files(Etcd, MemberOf(host), EtcdSettings.Folder)
+        .SelectMany(file => (FileCopy[])
+            [file, file with { Path = file.Path.Replace(EtcdSettings.HostFiles, EtcdSettings.MemberFiles, StringComparison.Ordinal) }])
+        .Distinct();
 
     private IEnumerable<FileCopy> Files(string authority, string holder, string directory) =>
         from name in FileNames

@@ -19,15 +19,16 @@ internal sealed class ClusterVerification(TimeProvider time)
     /// <summary>The checks that did not pass at the end.</summary>
     public IReadOnlyList<PreflightCheck> Remaining { get; private set; } = [];
 
-    /// <param name="isDegraded">True if hosts are known to be down. Then no check is required to pass.</param>
-    public async Task<string> RunAsync(ClusterConnection cluster, bool isDegraded, CancellationToken cancellationToken)
+    /// <param name="survivors">The running hosts if others are known to be down; otherwise null.</param>
+    public async Task<string> RunAsync(
+        ClusterConnection cluster, IReadOnlyCollection<string>? survivors, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
         await time.UntilAsync(Timeout, async () =>
         {
             Remaining = [.. (await cluster.CheckAsync(cancellationToken)).Where(check => check.Status != CheckStatus.Passed)];
             var open =
-                Remaining.FirstOrDefault(c => c.Status == CheckStatus.Failed && !isDegraded && (Required.Contains(c.Name) || IsNew(c)))
+                Remaining.FirstOrDefault(c => c.Status == CheckStatus.Failed && MustPass(c, survivors))
                 ?? Remaining.FirstOrDefault(c => time.GetElapsedTime(began) < WarningsSettle && c.Name != BackupCheckup.Configured
                     && (Before?.Contains(c) != true || c.Status == CheckStatus.Failed));
             return open is null
@@ -36,6 +37,11 @@ internal sealed class ClusterVerification(TimeProvider time)
         }, cancellationToken);
         return Remaining.Count == 0 ? "no warnings" : $"warnings: {string.Join(", ", Remaining.Select(check => check.Name).Distinct())}";
     }
+
+    /// <summary>Without some hosts, the checks of the whole cluster are expected to fail.</summary>
+    public bool MustPass(PreflightCheck check, IReadOnlyCollection<string>? survivors) => survivors is null
+        ? Required.Contains(check.Name) || IsNew(check)
+        : Before is not null && survivors.Contains(check.Node) && IsNew(check);
 
     private bool IsNew(PreflightCheck check) =>
         Before?.Any(old => (old.Name, old.Node, old.Status) == (check.Name, check.Node, check.Status)) != true;

@@ -49,7 +49,7 @@ internal static class HostScripts
         done
         ! grep -qs '^ETCD_' /etc/default/etcd || echo used=/etc/default/etcd
         ! grep -qsx {{EtcdSettings.PeerRestriction}} /etc/default/etcd || echo peers=restricted
-        for file in tls/ca.pem tls/host.pem etcd/ca.pem etcd/host.pem ../etcd/host.pem; do
+        for file in tls/ca.pem tls/host.pem etcd/ca.pem etcd/host.pem ../etcd/host.pem ../etcd/member.pem; do
             echo "$file=$(base64 --wrap=0 {{HostTexts.Folder}}/$file 2>/dev/null)"
         done
         ! command -v pg_lsclusters >/dev/null || pg_lsclusters --no-header | awk '{ print "instance=" $1 "/" $2 " " $3 }'

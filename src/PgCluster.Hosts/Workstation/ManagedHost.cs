@@ -35,7 +35,7 @@ internal sealed class ManagedHost(HostSurvey survey, PackageFile? package, TimeP
     /// <summary>Null if the host has no certificate.</summary>
     public string? CertifiedName => PemText.Read(survey.Pem("tls/host.pem"))?.Names[0];
 
-    public bool HasExpiredCertificate => ((string[])["tls/host.pem", "etcd/host.pem", "../etcd/host.pem"])
+    public bool HasExpiredCertificate => ((string[])["tls/host.pem", "etcd/host.pem", "../etcd/host.pem", "../etcd/member.pem"])
         .Any(file => PemText.Read(survey.Pem(file))?.ExpiresAt < time.GetUtcNow());
 
     public async Task InstallPackageAsync(CancellationToken cancellationToken)

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Engine.Operations;
 
 namespace PgCluster.Hosts;
 
@@ -79,6 +80,15 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
 
     public Task<bool> HasBackupAsync(CancellationToken cancellationToken) =>
         UseAsync(async store => (await BackupRecords.ReadAsync(store, cancellationToken)).Status?.Newest is not null);
+
+    /// <summary>Null if the cluster lock is free, or if etcd is unavailable, so that no operation can use the lock.</summary>
+    public async Task<PreflightCheck?> CheckLockAsync(CancellationToken cancellationToken)
+    {
+        var prefix = new StoreKeys(folder.Config.Etcd.PrimaryKey).Lock;
+        return await ClusterConnection.OrNullAsync(UseAsync(store => store.GetLockAsync(prefix, cancellationToken))) is { } held
+            ? CommonChecks.LockHeld(held.Holder)
+            : null;
+    }
 
     /// <summary>The names below a prefix.</summary>
     public Task<string[]> ListAsync(string prefix, CancellationToken cancellationToken) =>

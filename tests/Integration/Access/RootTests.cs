@@ -6,6 +6,7 @@ using PgCluster.Adapters.Process;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
+using PgCluster.Hosts;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Postgres;
 
@@ -60,6 +61,16 @@ public sealed class RootTests : IAsyncDisposable
         Assert.Throws<UnauthorizedAccessException>(() => home.Write(Path.Combine(link, "secret"), "the user's"));
         Assert.Throws<UnauthorizedAccessException>(() => home.Make(Path.Combine(link, "pg01")));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => home.LockAsync(".lock", Token));
+        AssertUntouched();
+    }
+
+    [Fact]
+    public void The_setup_of_a_host_writes_nothing_through_a_link()
+    {
+        var link = Directory.CreateSymbolicLink(Path.Combine(_lab.Root, "main"), _roots).FullName;
+
+        Assert.Throws<UnauthorizedAccessException>(new HostFile(Path.Combine(link, "secret"), "the user's", PostgresLab.Account).Write);
+        Assert.Throws<UnauthorizedAccessException>(() => PrivateDirectory.Create(Path.Combine(link, "data"), PostgresLab.Account));
         AssertUntouched();
     }
 

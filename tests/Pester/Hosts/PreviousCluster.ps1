@@ -20,7 +20,7 @@ function Install-ExpiredCertificate {
     foreach ($name in 'pg01', 'pg02', 'pg04') {
         scp shop/cluster-ca/$name/host.pem ${name}:/etc/pgcluster/tls/
         scp shop/etcd-ca/$name/host.pem ${name}:/etc/pgcluster/etcd/
-        scp shop/etcd-ca/etcd-member@$name/host.pem ${name}:/etc/etcd/
+        scp shop/etcd-ca/etcd-member@$name/host.pem ${name}:/etc/etcd/member.pem
     }
     bed cut pg01 pg02 pg04
     bed boot pg01 pg02 pg04
@@ -46,6 +46,12 @@ $seen.Problems = Get-Problem
 $seen.Drift = @(Get-Drift)
 $seen.ClearText = Get-Output { ssh pg01 "grep -rl $((Get-Content shop/pgpass)[-1].Split(':')[-1]) /etc" }
 $seen.OldClient = Invoke-Previous '(Get-PgClusterNode -ConfigFile shop/cluster.toml).Name'
+
+# The manual renewal of the previous release copies each host's certificate for etcd.
+'pg01', 'pg02', 'pg03' | ForEach-Object { ssh $_ 'install -o etcd -m 600 /etc/pgcluster/etcd/* /etc/etcd' }
+ssh pg02 systemctl restart etcd
+Wait-Healthy
+$seen.AfterManualRenewal = Invoke-Etcd shop/etcd endpoint, health, --write-out=json | ConvertFrom-Json | ForEach-Object health
 $seen.NewRole = psql -XAtc 'SELECT current_user' (Get-Uri 10.0.0.12 crm:x)
 
 Add-BackupSection

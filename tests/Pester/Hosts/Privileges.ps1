@@ -16,6 +16,16 @@ Install-Application
 $seen.System = ssh pg01 '. /etc/os-release; echo $VERSION_ID'
 $seen.OnHost = (ssh pg01 pgcluster nodes --json | ConvertFrom-Json).name
 
+# The owner of the database postgres can shadow a function of pg_catalog. Each call of it would advance the sequence.
+Invoke-AsPostgres @'
+\c postgres
+CREATE SEQUENCE public.calls;
+CREATE FUNCTION public.pg_size_bytes(text) RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('public.calls') $$;
+ALTER DATABASE postgres SET search_path = public, pg_catalog;
+'@
+$null = Get-Drift
+$seen.ShadowCalled = Invoke-AsPostgres "\c postgres`nSELECT is_called FROM public.calls"
+
 $disks = Get-Disk
 $seen.Refusals = [ordered]@{
     Unknown    = Get-Refusal shop/cluster.toml failsafe failsave
@@ -32,7 +42,14 @@ $seen.Changed = @(Compare-Object $disks (Get-Disk) -PassThru)
 
 ssh pg02 'sed -i "s/^failsafe = true/failsafe = false/" /etc/pgcluster/cluster.toml; systemctl reload pgcluster-supervise; chmod 644 /etc/pgcluster/pgpass'
 $seen.Drift = "$(Get-Drift)"
-$seen.Corrected = Measure-Task { Update-PgCluster }
+$seen.Corrected = Measure-Task {
+    $key = '/pgcluster/shop/master/test'
+    $lease = (Invoke-Etcd shop/etcd lease, grant, 30).Split(' ')[1]
+    $null = Invoke-Etcd shop/etcd put, --lease, $lease, $key, '{}'
+    $null = Update-PgCluster -WarningVariable warnings
+    $seen.LockWarning = "$warnings"
+    $seen.LockAfterUpdate = Invoke-Etcd shop/etcd get, $key
+}
 
 $reader = (Export-PgClusterCredential monitor).ConfigFile
 $seen.ReaderChecks = @(Test-PgCluster -ConfigFile $reader -Detailed | Where-Object Status -EQ Failed | ForEach-Object { "$_" })

@@ -50,7 +50,8 @@ function Get-EtcdMember { (Invoke-Etcd shop/etcd member, list, --write-out=json 
 
 # The ports of a host that accept the credentials of a directory.
 function Get-AcceptingPort([string] $Address, [string] $Directory) {
-    $folders = [ordered]@{ '2379' = "$Directory/etcd"; '2380' = "$Directory/etcd"; '8432' = "$Directory/tls"; '8433' = "$Directory/tls" }
+    $member = Get-Item "$Directory/etcd-ca/etcd-member@*" -ErrorAction Ignore | Select-Object -First 1
+    $folders = [ordered]@{ '2379' = "$Directory/etcd"; '2380' = $member ?? "$Directory/etcd"; '8432' = "$Directory/tls"; '8433' = "$Directory/tls" }
     $folders.Keys | Where-Object {
         $port, $folder = $_, $folders[$_]
         Test-Program { curl -sSk ($port -eq 2380 ? '--http1.1' : '--http2') --noproxy $Address --max-time 20 --cert "$folder/host.pem" --key "$folder/host.key" "https://${Address}:$port/version" }

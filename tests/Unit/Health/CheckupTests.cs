@@ -41,6 +41,20 @@ public sealed class CheckupTests
     };
 
     [Fact]
+    public void Settings_that_cannot_be_read_are_reported_with_the_cause()
+    {
+        var facts = Sound with
+        {
+            Settings = new Dictionary<string, ObservedSettings> { ["pg01"] = new(true, true, TimeSpan.Zero) },
+            SettingsErrors = new Dictionary<string, string> { ["pg02"] = "connection timed out" },
+        };
+
+        var check = Checkup.Run(facts).Single(check => check.Name == "ServerSettings");
+
+        Assert.EndsWith(": connection timed out", check.Evidence, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_sound_cluster_passes_every_check()
     {
         var checks = Checkup.Run(Sound);

@@ -23,6 +23,28 @@ public sealed class HostRuleTests
         Assert.Equal(text, EtcdSettings.Complete(text, restrictsPeers: false));
     }
 
+    [Theory]
+    [InlineData(false, "host")]
+    [InlineData(true, "member")]
+    public void A_member_that_restricts_its_peers_does_not_read_the_files_of_a_manual_renewal(bool restrictsPeers, string name) =>
+        Assert.StartsWith(
+            $"ETCD_PEER_KEY_FILE=/etc/etcd/{name}.key\n", EtcdSettings.Complete("ETCD_PEER_KEY_FILE=/etc/etcd/host.key", restrictsPeers),
+            StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("Replication", "pg02", true)]
+    [InlineData("Replication", "pg03", false)]
+    [InlineData("BackupNode", "pg02", false)]
+    [InlineData("HostLoss", null, false)]
+    public void Without_an_excluded_host_only_a_new_failure_of_another_node_fails_the_verification(string name, string? node, bool fails)
+    {
+        var verification = new ClusterVerification(TimeProvider.System) { Before = [Failed("BackupNode", "pg02")] };
+
+        Assert.Equal(fails, verification.MustPass(Failed(name, node), ["pg01", "pg02"]));
+
+        static PreflightCheck Failed(string name, string? node) => new(name, CheckStatus.Failed, "") { Node = node };
+    }
+
     [Fact]
     public void A_new_host_gets_the_rules_of_another_in_the_same_place_and_takes_only_those_with_it()
     {

@@ -26,7 +26,7 @@ internal static class CertificateCheckup
         {
             Postgres => "renew the file in ssl_cert_file if necessary, and run SELECT pg_reload_conf() on that node",
             PgBouncer => "renew the file in client_tls_cert_file if necessary, and reload PgBouncer",
-            Etcd => "replace the certificate and key that etcd itself uses; pgcluster host setup puts them in /etc/etcd",
+            Etcd => "run Update-PgCluster; without a cluster directory, replace the certificate and key that etcd itself uses",
             "tls.ca_file" or "etcd.ca_file" =>
                 "add a new CA to that file on every host, then issue each host a certificate from the new CA",
             _ => "renew the certificate (New-PgClusterCertificate -Force), replace the files, and reload PostgreSQL and PgBouncer",

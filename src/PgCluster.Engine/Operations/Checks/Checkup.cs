@@ -365,8 +365,9 @@ internal static class Checkup
         {
             yield return new(
                 "ServerSettings", CheckStatus.Warning,
-                $"the PostgreSQL settings of {string.Join(", ", unknown)} cannot be read from this machine",
-                "allow postgres.user to log in from this machine, or run the check on a node", Reason.PostgresUnavailable);
+                $"the PostgreSQL settings of {string.Join(", ", unknown)} cannot be read from this machine"
+                    + (facts.SettingsErrors.TryGetValue(unknown[0], out var error) ? $": {error}" : ""),
+                "run the check on a node; if the login was refused, allow postgres.user to log in from this machine", Reason.PostgresUnavailable);
         }
 
         var asked = answering.Where(n => facts.Settings.ContainsKey(n.Name))

@@ -41,6 +41,9 @@ internal sealed record CheckupFacts
     /// <summary>Of each server that let this caller ask, its settings.</summary>
     public IReadOnlyDictionary<string, ObservedSettings> Settings { get; init; } = new Dictionary<string, ObservedSettings>();
 
+    /// <summary>Why a node is missing from <see cref="Settings"/>.</summary>
+    public IReadOnlyDictionary<string, string> SettingsErrors { get; init; } = new Dictionary<string, string>();
+
     /// <summary>What this machine finds for <see cref="PoolerAccess.Hosts"/>; no address for a host that it does not know.</summary>
     public IReadOnlyDictionary<string, IReadOnlyList<IPAddress>> Addresses { get; init; } =
         new Dictionary<string, IReadOnlyList<IPAddress>>();
