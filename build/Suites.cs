@@ -6,8 +6,8 @@ namespace PgCluster.Build;
 /// <summary>Runs the suites, says what each did and what was not run, and ends with one line that sums up.</summary>
 sealed class Suites(Repository repository, string? pwsh, TestSelection selection, TextWriter log)
 {
-    bool NeedsDebianPackage =>
-        selection.Areas.Concat(selection.Parts.SelectMany(p => p.Areas)).Intersect(TestAreas.OnHosts).Any();
+    bool NeedsDebianPackage => selection.Parts.Contains(TestPart.Bench)
+        || selection.Areas.Concat(selection.Parts.SelectMany(p => p.Areas)).Intersect(TestAreas.OnHosts).Any();
 
     /// <summary>True when tests ran and none failed.</summary>
     public async Task<bool> RunAsync(CancellationToken cancellationToken)

@@ -6,17 +6,20 @@ namespace PgCluster.Client;
 /// <content>What applications need to connect.</content>
 internal sealed partial class ClusterConnection
 {
-    /// <summary>A connection string over all poolers of the configuration, without a password.</summary>
+    /// <summary>A connection string over the poolers of the configuration, without a password.</summary>
     /// <param name="database">Null for postgres.database.</param>
     /// <param name="user">Null to leave the role out.</param>
     /// <param name="caFile">The CA's file on the application's host; null for tls.ca_file, where the poolers offer TLS.</param>
     /// <param name="readOnly">True for the poolers' read-only entry of that database.</param>
+    /// <param name="selected">The names of the poolers to list; empty for all.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the configuration has no pooler.</exception>
     public async Task<(string Text, IReadOnlyList<string> Warnings)> GetConnectionStringAsync(
-        ClientDriver driver, string? database, string? user, string? caFile, bool readOnly, CancellationToken cancellationToken)
+        ClientDriver driver, string? database, string? user, string? caFile, bool readOnly, IReadOnlyList<string> selected,
+        CancellationToken cancellationToken)
     {
         var poolers = await GetPoolersAsync(cancellationToken);
-        var config = _sites.Last.Config;
+        var config = selected.Count == 0 ? _sites.Last.Config : ConnectionAdvice.Select(_sites.Last.Config, selected);
+        poolers = [.. poolers.Where(pooler => selected.Count == 0 || config.Poolers.Any(listed => listed.Name == pooler.Name))];
         database ??= config.Postgres.Database;
         var advice = ConnectionAdvice.For(
             driver, config, poolers, new ClientLogin(readOnly ? ConnectionAdvice.ReadEntryOf(database, poolers) : database, user, caFile));

@@ -128,6 +128,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             SynchronousMode = site.Config.Synchronous.Mode,
             SynchronousStandbys = [.. view.Nodes.Where(n => n.Node.SyncState is SyncState.Sync or SyncState.Quorum).Select(n => n.Name)],
             DataLossBound = DataLossBound.Check(view, site.Config).Evidence,
+            FailoverTime = view.Primary?.Report?.FailoverTime?.Length,
+            FailoverTimeReason = view.Primary?.Report?.FailoverTime?.Why,
             Poolers = view.Poolers.Count,
             PoolersPaused = view.Poolers.Count(p => p.Pooler.State is PoolerState.Paused or PoolerState.Pausing),
             Quorum = view.Store.HasQuorum,

@@ -35,6 +35,15 @@ public sealed record ClusterSummary
     /// </summary>
     public string DataLossBound { get; init; } = "unknown";
 
+    /// <summary>
+    /// How long the primary's host can be silent before an automatic failover begins. Null without a primary or automatic failover, and
+    /// with an agent of version 0.2.0.
+    /// </summary>
+    public TimeSpan? FailoverTime { get; init; }
+
+    /// <summary>Why <see cref="FailoverTime"/> has that value; null if it has none.</summary>
+    public string? FailoverTimeReason { get; init; }
+
     /// <summary>The number of poolers.</summary>
     public int Poolers { get; init; }
 

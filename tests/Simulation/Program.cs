@@ -12,6 +12,7 @@ internal static class Program
           run FIRST COUNT [FAILURES]   runs COUNT seeds from FIRST on, and stops after FAILURES have failed (default 1)
           trace SEED [SCENARIO]        runs one seed, or a scripted scenario with it, and prints the trace
           scenarios SEEDS [NAME...]    runs the scripted scenarios, or the named ones, with seeds 1 to SEEDS
+          round-trips [FAILOVER]       counts the round trips of each kind of failover, or prints the trace of one
           contract NAME                runs a contract against the simulated servers
         """;
 
@@ -31,6 +32,13 @@ internal static class Program
                 return PrintTrace(seed, regression) ? 0 : 1;
             case ("scenarios", [> 0 and var seeds, ..]) when args[2..].All(name => Find(name) is not null):
                 return RunScenarios((int)seeds, args.Length > 2 ? [.. args[2..].Select(name => Find(name)!)] : Regression.All);
+            case ("round-trips", []):
+                Console.WriteLine(string.Join('\n', RoundTrips.Failovers.Keys.Select(
+                    name => FormattableString.Invariant($"{name} {RoundTrips.Count(name):0.0}"))));
+                return 0;
+            case ("round-trips", [_]) when RoundTrips.Failovers.ContainsKey(args[1]):
+                Console.WriteLine(string.Join('\n', RoundTrips.Measure(args[1], 1, Ms(100), traces: true).Run.Trace));
+                return 0;
             case ("contract", [_]):
                 return RunContract(args[1]);
             default:

@@ -164,7 +164,9 @@ internal sealed class Scenario
             _cluster.Records.OnHealthy();
         }
 
-        await _world.Outside.After(Dice.Between(Seconds(1), Seconds(3)));
+        // The limits of the downtime are for a network without recent silences.
+        _cluster.Etcd.Commit([], [new StoreOperation.Delete(StoreKeys.Silences)]);
+        await _world.Outside.After(Dice.Between(Seconds(2), Seconds(4)));
         if (UsesStandbyLease && !await _world.UntilAsync(HasStandbyLease, Seconds(90)))
         {
             _world.Fail("the leader of a healthy cluster has no standby lease");

@@ -2,12 +2,15 @@ using Microsoft.Extensions.Logging;
 using Etcdserverpb;
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>Calls to etcd as one: several members, a deadline for each try, the user's token, errors with their reason.</summary>
 internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger log) : IDisposable
 {
+    private const string NoLeader = "has no etcd leader";
+
     private readonly EtcdEndpoint[] _endpoints = [.. options.Endpoints.Select(endpoint => new EtcdEndpoint(endpoint, options, time))];
     private readonly SemaphoreSlim _authenticating = new(1, 1);
     private volatile string? _token;
@@ -24,6 +27,9 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     public IReadOnlyList<EtcdEndpoint> Endpoints => _endpoints;
 
     public RevisionMark Revisions { get; } = new();
+
+    /// <summary>Failed renewals of all leases of this client.</summary>
+    public Episode RenewalTrouble { get; } = new(time);
 
     /// <summary>The member that is spoken to now: the first one until it fails.</summary>
     public EtcdEndpoint Current => _endpoints[Volatile.Read(ref _current)];
@@ -117,38 +123,31 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         }
     }
 
-    /// <summary>The error for a call that nobody answered in time.</summary>
+    /// <summary>The state of each endpoint. It needs no quorum.</summary>
+    public Task<StoreEndpointHealth[]> AskAllAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
+        Task.WhenAll(_endpoints.Select(endpoint => AskAsync(endpoint, timeout, cancellationToken)));
+
+    /// <summary>The error for a call that no member answered in time.</summary>
     public async Task<PgClusterException> NoAnswerAsync(RequestDeadline budget)
     {
-        var answers = await Task.WhenAll(_endpoints.Select(AskAsync));
-        var answering = answers.Count(answer => answer.Leader is not null);
-        var led = answers.Count(answer => answer.Leader > 0);
+        var answers = await AskAllAsync(Options.TryTimeout, budget.Caller);
 
-        // A majority that knows a leader is slow; members that answer without one have lost their quorum.
-        var reason = answering > 0 && led * 2 <= _endpoints.Length ? Reason.NoQuorum : Reason.StoreUnavailable;
-        var what = reason == Reason.NoQuorum ? "etcd has no quorum" : "etcd did not respond";
+        // A member may refuse to tell its status. Its response to the last try then shows whether it has a leader.
+        var isLeaderless = budget.LastFailure?.Status.Detail == EtcdErrors.NoLeader;
+        answers =
+        [
+            .. answers.Select(a => a is { Healthy: true, Version: "" } && isLeaderless ? a with { Healthy = false, Detail = NoLeader } : a),
+        ];
+        var isLost = answers.Any(a => a.Healthy || a.Detail == NoLeader) && !new StoreHealth(false, 0, answers).IsSlow;
+        var what = isLost ? "etcd has no quorum" : "etcd did not respond";
         var doubt = budget.WriteInDoubt ? "; the write may or may not have been applied" : "";
-        var details = string.Join("; ", answers.Select(answer => answer.Detail));
+        var details = string.Join("; ", answers.Select(a => $"{a.Endpoint} {(a.Healthy ? "responds and has an etcd leader" : a.Detail)}"));
         return new PgClusterException(
-            reason, $"{what} (waited {Options.Timeout.TotalSeconds:0.###} s): {details}{doubt}", budget.LastFailure)
+            isLost ? Reason.NoQuorum : Reason.StoreUnavailable,
+            $"{what} (waited {Options.Timeout.TotalSeconds:0.###} s): {details}{doubt}", budget.LastFailure)
         {
             Target = EndpointNames,
         };
-
-        async Task<(ulong? Leader, string Detail)> AskAsync(EtcdEndpoint endpoint)
-        {
-            try
-            {
-                // Calls are refused at once by a member without a leader, and that is the last that was heard.
-                var leader = (await GetStatusAsync(endpoint, Options.TryTimeout, budget.Caller))?.Leader
-                    ?? (budget.LastFailure?.Status.Detail == EtcdErrors.NoLeader ? 0UL : 1);
-                return (leader, $"{endpoint.Name} {(leader == 0 ? "has no etcd leader" : "responds and has an etcd leader")}");
-            }
-            catch (RpcException e)
-            {
-                return (null, $"{endpoint.Name} {e.Describe()}");
-            }
-        }
     }
 
     /// <summary>The error for an answer that will stay the same.</summary>
@@ -282,6 +281,34 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
                     Target = e.Target,
                 };
             }
+        }
+    }
+
+    private async Task<StoreEndpointHealth> AskAsync(EtcdEndpoint endpoint, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (await GetStatusAsync(endpoint, timeout, cancellationToken) is not { } status)
+            {
+                return new StoreEndpointHealth(endpoint.Name, true, false, "", "");
+            }
+
+            var isLeader = status.Leader != 0 && status.Leader == status.Header.MemberId;
+            return new StoreEndpointHealth(
+                endpoint.Name, status.Leader != 0, isLeader, status.Version, status.Leader == 0 ? NoLeader : "")
+            {
+                IsFull = status.Errors.Any(e => e.Contains("NOSPACE", StringComparison.Ordinal)),
+                IsLearner = status.IsLearner,
+                Size = status.DbSize,
+                Quota = status.DbSizeQuota,
+            };
+        }
+        catch (RpcException e)
+        {
+            return new StoreEndpointHealth(endpoint.Name, false, false, "", e.Describe())
+            {
+                TimedOut = e.StatusCode == StatusCode.DeadlineExceeded,
+            };
         }
     }
 }

@@ -184,7 +184,11 @@ internal sealed class EtcdLease : IStoreLease
                 }
                 catch (Exception e) when (!running.IsCancellationRequested)
                 {
-                    EtcdLog.RenewalFailed(_client.Log, Name, endpoint.Name, e.Describe());
+                    if (_client.RenewalTrouble.IsNews())
+                    {
+                        EtcdLog.RenewalFailed(_client.Log, Name, endpoint.Name, e.Describe());
+                    }
+
                     if (e is RpcException
                     {
                         StatusCode: StatusCode.Unauthenticated or StatusCode.InvalidArgument or StatusCode.PermissionDenied

@@ -1,10 +1,8 @@
 using System.Collections.Concurrent;
 using Etcdserverpb;
 using Google.Protobuf;
-using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Mvccpb;
-using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
@@ -185,7 +183,7 @@ internal sealed class EtcdStore : IClusterStore
             await quorum;
         }
 
-        var endpoints = await Task.WhenAll(Client.Endpoints.Select(endpoint => AskAsync(endpoint, cancellationToken)));
+        var endpoints = await Client.AskAllAsync(Client.Options.Timeout, cancellationToken);
         var revision = await quorum;
         return new StoreHealth(revision > 0, revision, endpoints);
     }
@@ -292,31 +290,6 @@ internal sealed class EtcdStore : IClusterStore
         catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum)
         {
             return 0;
-        }
-    }
-
-    private async Task<StoreEndpointHealth> AskAsync(EtcdEndpoint endpoint, CancellationToken cancellationToken)
-    {
-        try
-        {
-            if (await Client.GetStatusAsync(endpoint, Client.Options.Timeout, cancellationToken) is not { } status)
-            {
-                return new StoreEndpointHealth(endpoint.Name, true, false, "", "");
-            }
-
-            var isLeader = status.Leader != 0 && status.Leader == status.Header.MemberId;
-            return new StoreEndpointHealth(
-                endpoint.Name, status.Leader != 0, isLeader, status.Version, status.Leader == 0 ? "has no etcd leader" : "")
-            {
-                IsFull = status.Errors.Any(e => e.Contains("NOSPACE", StringComparison.Ordinal)),
-                IsLearner = status.IsLearner,
-                Size = status.DbSize,
-                Quota = status.DbSizeQuota,
-            };
-        }
-        catch (RpcException e)
-        {
-            return new StoreEndpointHealth(endpoint.Name, false, false, "", e.Describe());
         }
     }
 }

@@ -14,15 +14,17 @@ internal static class ConnectionStringCommand
         var caFile = new Option<string?>("--ca-file") { Description = "The path of the CA certificate on the application's host." };
         var readOnly =
             new Option<bool>("--read-only") { Description = "Use the poolers' read-only entry, which follows a healthy standby." };
+        var poolers = new Option<string[]>("--pooler") { Description = "A pooler to list. Can be repeated. Default: all poolers." };
         var command = new Command("connection-string", "Prints a connection string for applications, with timeouts that suit a failover.")
         {
-            driver, database, user, caFile, readOnly,
+            driver, database, user, caFile, readOnly, poolers,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var (text, warnings) = await cluster.GetConnectionStringAsync(
-                parsed.GetValue(driver), Given(database), Given(user), Given(caFile), parsed.GetValue(readOnly), cancellationToken);
+                parsed.GetValue(driver), Given(database), Given(user), Given(caFile), parsed.GetValue(readOnly),
+                parsed.GetValue(poolers) ?? [], cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(new ConnectionAdvice(text, warnings), OutputJson.Indented.ConnectionAdvice);

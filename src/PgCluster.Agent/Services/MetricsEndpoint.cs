@@ -91,6 +91,14 @@ internal sealed class MetricsEndpoint(
                 SafetyRule.StreamingStandbys(status));
         }
 
+        if (Report?.FailoverTime is { } failover)
+        {
+            text.Gauge(
+                "pgcluster_failover_time_seconds",
+                "Time for which the leader's host can be silent before it is replaced. The cause label says why. Only on the leader.",
+                failover.Seconds, "," + PrometheusText.Label("cause", failover.Cause));
+        }
+
         text.Gauge("pgcluster_slot_retained_wal_bytes", "Largest amount of WAL that a replication slot on this server retains, in bytes.",
             status is { State: NodeState.Running or NodeState.NotStreaming, Lsn: { } end }
                 ? status.Slots.Max(s => s.RestartLsn?.BytesBehind(end)) ?? 0

@@ -36,11 +36,17 @@ public sealed class GetPgConnectionStringCommand : ClusterCmdlet
     [Parameter]
     public SwitchParameter ReadOnly { get; set; }
 
+    /// <summary>The poolers to list, in this order. The default is all. Name the pooler on the application's host, if it has one.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string[]? Pooler { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Reading the settings of the poolers of cluster '{Session.Cluster}'.");
-        var (text, warnings) = await Client.GetConnectionStringAsync(Driver, Database, User, CaFile, ReadOnly, cancellationToken);
+        var (text, warnings) =
+            await Client.GetConnectionStringAsync(Driver, Database, User, CaFile, ReadOnly, Pooler ?? [], cancellationToken);
         foreach (var warning in warnings)
         {
             pipeline.Warning(warning);

@@ -23,6 +23,7 @@ internal sealed class NodeContext : AgentContext
     private readonly ClusterMembership _membership;
     private readonly IDataDirectory _directory;
     private readonly WriteProbe _writes;
+    private readonly Episode _storeTrouble;
     private readonly ReplayForecast _replay = new();
     private long _membersLogged;
     private long _servedAt;
@@ -42,7 +43,7 @@ internal sealed class NodeContext : AgentContext
         FilePolicy = ClusterPolicy.Of(Config);
         Others = [.. Config.Nodes.Select(n => n.Name).Where(name => name != self.Name)];
         _servedAt = time.GetTimestamp();
-        (Work, Rejoin) = (work, new(time));
+        (Work, Rejoin, _storeTrouble) = (work, new(time), new(time));
         Guard = new WatchdogStarter(guard, logger);
         Contacts = new PoolerConnections(store, peers, Config, time);
         Silence = new LeaderSilence(time);
@@ -114,6 +115,9 @@ internal sealed class NodeContext : AgentContext
 
     /// <summary>The latest report of another node while it was the leader; null if this agent has seen no other leader.</summary>
     public NodeReport? LastLeaderReport { get; private set; }
+
+    /// <summary>The failover time in effect while this node is the leader.</summary>
+    public FailoverTime? FailoverTime { get; set; }
 
     /// <summary>The state of the managed settings; null while the cluster has none.</summary>
     public SettingsStatus? Settings { get; private set; }
@@ -254,7 +258,13 @@ internal sealed class NodeContext : AgentContext
         }
     }
 
-    public override void LogFailure(PgClusterException error) => NodeLog.RoundFailed(Logger, error.Reason, error.Message);
+    public override void LogFailure(PgClusterException error)
+    {
+        if (error.Reason is not (Reason.StoreUnavailable or Reason.NoQuorum) || _storeTrouble.IsNews())
+        {
+            NodeLog.RoundFailed(Logger, error.Reason, error.Message);
+        }
+    }
 
     public override void LogUnexpectedError(Exception error) => NodeLog.Defect(Logger, error);
 
@@ -271,6 +281,7 @@ internal sealed class NodeContext : AgentContext
         IsPromised = Promises.IsPromised ? true : null,
         LeaderPosition = Promises.LeaderPosition,
         FilePolicy = FilePolicy,
+        FailoverTime = Lease is { IsHeld: true, Enforced: true } ? FailoverTime : null,
         Job = Jobs.Current?.Info,
         Settings = Settings,
         Backup = Config.Backup.IsEnabled ? BackupState with { IsReadOnly = OnlyReadsRepository ? true : null } : null,

@@ -49,7 +49,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         var report = leader is null ? null : reading.LeaderReport;
         node.ObserveLeader(leader, report);
         node.Promises.Observe(state, leader);
-        standbyLease.Saw(state.StandbyLease);
+        standbyLease.Observe(state);
         var unfit = await fitness.JudgeAsync(status, state, cancellationToken);
         return new NodeSituation(node.Self.Name, status)
         {

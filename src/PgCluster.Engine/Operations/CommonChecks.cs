@@ -11,14 +11,23 @@ internal static class CommonChecks
         var healthy = view.Store.Endpoints.Count(e => e.Healthy);
         var evidence = $"{healthy} of {view.Store.Endpoints.Count} etcd endpoints respond";
         return !view.Store.HasQuorum
-            ? new(
-                "StoreQuorum", CheckStatus.Failed, $"etcd has no quorum: {evidence}", "restore the etcd quorum first",
-                Reason.NoQuorum)
+            ? NoQuorum(view.Store)
             : StoreFull(view.Store) is { } full
             ? full
             : healthy < view.Store.Endpoints.Count
                 ? new("StoreQuorum", CheckStatus.Warning, evidence, "start the missing etcd members")
                 : new("StoreQuorum", CheckStatus.Passed, evidence);
+    }
+
+    /// <summary>The failed check for an etcd that has not answered a linearizable read.</summary>
+    public static PreflightCheck NoQuorum(StoreHealth store)
+    {
+        var healthy = $"{store.Endpoints.Count(endpoint => endpoint.Healthy)} of {store.Endpoints.Count} endpoints are healthy";
+        return store.IsSlow
+            ? new("StoreQuorum", CheckStatus.Failed, $"etcd did not respond in time, so its quorum is unknown; {healthy}",
+                "try again; check the network and the load of this machine and of etcd, or raise etcd.timeout", Reason.StoreUnavailable)
+            : new("StoreQuorum", CheckStatus.Failed, $"etcd has no quorum; {healthy}",
+                "restore the etcd quorum first; the cluster cannot be changed without it", Reason.NoQuorum);
     }
 
     /// <summary>A failed check when etcd has reached its space quota; otherwise null.</summary>

@@ -23,6 +23,8 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
             ? lease
             : null;
 
+    public SilenceRecord Silences => field ??= SilenceRecord.FromJson(this[StoreKeys.Silences]?.Value);
+
     /// <summary>The decision of the current or last operation.</summary>
     public OperationDecision? Operation =>
         field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Operation], EngineJson.Default.OperationDecision);
@@ -76,7 +78,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
         [
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
             StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease, StoreKeys.Restore,
-            StoreKeys.Released,
+            StoreKeys.Released, StoreKeys.Silences,
             .. more,
         ];
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));

@@ -28,6 +28,7 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(State.LastLeader))]
 [JsonSerializable(typeof(State.LeaderHeartbeat))]
 [JsonSerializable(typeof(State.StandbyLeaseRecord))]
+[JsonSerializable(typeof(State.SilenceRecord))]
 [JsonSerializable(typeof(State.HealthReport))]
 [JsonSerializable(typeof(State.ProxyReport))]
 [JsonSerializable(typeof(State.Redirect))]

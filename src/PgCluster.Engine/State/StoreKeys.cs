@@ -28,6 +28,9 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>The grants on which the leader's standby lease depends.</summary>
     public const string StandbyLease = "/standby-lease";
 
+    /// <summary>The periods in which a leader reached no standby. They determine the length of the standby lease.</summary>
+    public const string Silences = "/silences";
+
     /// <summary>There while the agents are to replace nobody by themselves; under a lease that nobody renews.</summary>
     public const string Suspended = "/suspended";
 

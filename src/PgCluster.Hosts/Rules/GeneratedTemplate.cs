@@ -11,9 +11,12 @@ internal static class GeneratedTemplate
 
     public static bool Matches(string text, HostRoles? host) => host?.Pooler is { } pooler
         && text.StartsWith(ProductionTemplate.Heading, StringComparison.Ordinal)
-        && Versions.Any(
-            version => Settings(text).SetEquals(Settings(ProductionTemplate.Text(host.Config, pooler, version, Follows(text, pooler)))));
+        && Versions.Any(version => Comparable(text, host.Config)
+            .SetEquals(Comparable(ProductionTemplate.Text(host.Config, pooler, version, Follows(text, pooler)), host.Config)));
 
     public static HashSet<string> Settings(string text) =>
         [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => line is [not (';' or '#'), ..])];
+
+    private static HashSet<string> Comparable(string text, ClusterConfig config) =>
+        [.. Settings(text).Where(line => line != ProductionTemplate.ClientCa(config))];
 }

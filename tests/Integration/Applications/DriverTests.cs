@@ -18,9 +18,34 @@ public sealed class DriverTests
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    public async Task A_statement_of_a_minute_succeeds_with_each_connection_string()
+    {
+        DriverWaits.SkipUnlessInstalled();
+        await using var lab = new ServerTlsLab();
+        await lab.InitializeAsync();
+        await lab.TurnOnSslAsync();
+        await lab.UseProductionTemplateAsync();
+        await using var source = NpgsqlDataSource.Create(lab.ConnectionString("app"));
+        await using var create = source.CreateCommand(DriverWriters.CreateTable);
+        await create.ExecuteNonQueryAsync(Token);
+        var (primary, began) = (lab.Config.Node(await lab.PrimaryAsync()), Stopwatch.GetTimestamp());
+
+        await Task.WhenAll(Enum.GetValues<ClientDriver>().Select(async driver =>
+        {
+            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, [], Token);
+            await using var writers = new DriverWriters(
+                driver, text, new Uri(lab.Info.ClientUri).UserInfo.Split(':')[1], firstStatement: "SELECT pg_sleep(60)");
+            var committed = await writers.UntilAllWriteAsync(primary.Host, primary.Port, began, Poll.Budget * 3);
+
+            Assert.Empty(writers.Errors);
+            Assert.True(Stopwatch.GetElapsedTime(began, committed) > TimeSpan.FromSeconds(60));
+        }));
+    }
+
+    [Fact]
     public async Task Drivers_see_no_error_in_a_planned_failover_and_write_again_after_a_crash()
     {
-        DriverWriters.SkipUnlessInstalled();
+        DriverWaits.SkipUnlessInstalled();
         await using var lab = new ServerTlsLab();
         await lab.InitializeAsync();
         await lab.TurnOnSslAsync();
@@ -67,7 +92,7 @@ public sealed class DriverTests
 
         async Task<DriverWriters> StartAsync(ClientDriver driver)
         {
-            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, Token);
+            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, [], Token);
             Assert.Matches("verify-full|VerifyFull", text);
             return new DriverWriters(driver, text, password);
         }

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using Npgsql;
-using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Applications;
 
@@ -25,17 +24,18 @@ internal sealed class DriverWriters : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _running;
 
-    public DriverWriters(ClientDriver driver, string connectionString, string? password)
+    /// <param name="firstStatement">A query that each writer runs in its first transaction.</param>
+    public DriverWriters(ClientDriver driver, string connectionString, string? password, string firstStatement = "SELECT 1")
     {
         Driver = driver;
-        var count = Count.ToString(CultureInfo.InvariantCulture);
+        string[] arguments = [connectionString, Count.ToString(CultureInfo.InvariantCulture), firstStatement];
         _running = driver switch
         {
-            ClientDriver.Libpq => RunAsync(new(Python, [Source("writer.py"), connectionString, count]), password),
+            ClientDriver.Libpq => RunAsync(new(Python, [Source("writer.py"), .. arguments]), password),
             ClientDriver.Jdbc => RunAsync(
-                new("java", ["-XX:TieredStopAtLevel=1", "-cp", string.Join(':', Jars), Source("Writer.java"), connectionString, count]),
+                new("java", ["-XX:TieredStopAtLevel=1", "-cp", string.Join(':', Jars), Source("Writer.java"), .. arguments]),
                 password),
-            _ => RunNpgsqlAsync(connectionString, password),
+            _ => RunNpgsqlAsync(connectionString, password, firstStatement),
         };
     }
 
@@ -46,37 +46,29 @@ internal sealed class DriverWriters : IAsyncDisposable
     /// <summary>Each acknowledged commit as "DRIVER WRITER NUMBER".</summary>
     public IReadOnlyList<string> Commits => [.. _commits.Select(commit => commit.Key)];
 
-    /// <summary>Skips the calling test where a driver is not installed.</summary>
-    public static void SkipUnlessInstalled()
-    {
-        var path = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
-        Assert.SkipUnless(
-            Jars.All(File.Exists) && path.Any(d => File.Exists(Path.Combine(d, "javac")))
-                && Directory.Exists("/usr/lib/python3/dist-packages/psycopg"),
-            "it needs the packages default-jdk-headless, libpostgresql-jdbc-java, libhikaricp-java and python3-psycopg");
-    }
+    public static bool AreInstalled => Jars.All(File.Exists) && Directory.Exists("/usr/lib/python3/dist-packages/psycopg")
+        && (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator).Any(d => File.Exists(Path.Combine(d, "javac")));
 
     /// <summary>
-    /// Waits until every writer has committed ten times on a server; returns the timestamp of the last writer's first commit.
+    /// The timestamp of the last writer's first commit after <paramref name="since"/>; null until every writer has committed ten times.
+    /// Drivers prepare a statement at its fifth execution.
     /// </summary>
-    /// <param name="since">Only commits after this timestamp count.</param>
-    public async Task<long> UntilAllWriteAsync(string host, int port, long since)
+    /// <param name="server">Only commits on this server count, as "ADDRESS/32:PORT"; null for any.</param>
+    public long? AllWriteSince(long since, string? server = null)
     {
-        var server = string.Create(CultureInfo.InvariantCulture, $"{host}/32:{port}");
-        ILookup<string, long> Writers() => _commits.Where(c => c.Server == server && c.At > since).ToLookup(c => c.Writer, c => c.At);
-        try
+        if (_running.IsFaulted)
         {
-            // Ten, because drivers prepare a statement at its fifth execution.
-            await Poll.UntilAsync(
-                $"all {Driver} writers commit on {server}", () => Writers().Count(commits => commits.Count() >= 10) == Count);
-        }
-        catch (TimeoutException e)
-        {
-            throw new TimeoutException($"{e.Message} Errors: {string.Join("; ", Errors.Distinct())}", e);
+            throw new InvalidOperationException($"the {Driver} writers have failed", _running.Exception);
         }
 
-        return Writers().Max(commits => commits.Min());
+        var writers = _commits.Where(c => c.At > since && c.Server == (server ?? c.Server)).ToLookup(c => c.Writer, c => c.At);
+        return writers.Count(commits => commits.Count() >= 10) == Count ? writers.Max(commits => commits.Min()) : null;
     }
+
+    /// <summary>The longest time between two commits of one writer, of which the second is after the timestamp.</summary>
+    public TimeSpan LongestWait(long since) => _commits.GroupBy(c => c.Writer, c => c.At)
+        .SelectMany(times => times.Zip(times.Skip(1))).Where(pair => pair.Second > since)
+        .Max(pair => Stopwatch.GetElapsedTime(pair.First, pair.Second));
 
     public async ValueTask DisposeAsync()
     {
@@ -115,13 +107,17 @@ internal sealed class DriverWriters : IAsyncDisposable
         await process.WaitForExitAsync(CancellationToken.None);
     }
 
-    private async Task RunNpgsqlAsync(string connectionString, string? password)
+    private async Task RunNpgsqlAsync(string connectionString, string? password, string firstStatement)
     {
         await using var source = NpgsqlDataSource.Create(new NpgsqlConnectionStringBuilder(connectionString) { Password = password });
-        await Task.WhenAll(Enumerable.Range(0, Count).Select(writer => Task.Run(() => WriteAsync(source, writer))));
+        var writers = Enumerable.Range(0, Count).Select(writer => Task.Run(() => WriteAsync(source, writer, firstStatement)));
+        await foreach (var ended in Task.WhenEach(writers))
+        {
+            await ended;
+        }
     }
 
-    private async Task WriteAsync(NpgsqlDataSource source, int writer)
+    private async Task WriteAsync(NpgsqlDataSource source, int writer, string firstStatement)
     {
         for (var number = 1; !_stop.IsCancellationRequested; number++)
         {
@@ -129,6 +125,12 @@ internal sealed class DriverWriters : IAsyncDisposable
             {
                 await using var connection = await source.OpenConnectionAsync();
                 await using var transaction = await connection.BeginTransactionAsync();
+                if (number == 1)
+                {
+                    await using var first = new NpgsqlCommand(firstStatement, connection);
+                    await first.ExecuteScalarAsync();
+                }
+
                 await using var insert = new NpgsqlCommand(
                     "INSERT INTO driver_writes VALUES ('Npgsql', $1, $2) RETURNING inet_server_addr() || ':' || inet_server_port()",
                     connection)
@@ -142,6 +144,11 @@ internal sealed class DriverWriters : IAsyncDisposable
             catch (NpgsqlException e)
             {
                 Record($"error {e.SqlState} {e.Message} (transient: {e.IsTransient})");
+            }
+            catch (Exception e) when (e is TimeoutException or OperationCanceledException)
+            {
+                // Npgsql does not wrap every expiry of its connection timeout.
+                Record($"error  {e.Message}");
             }
 
             await Task.Delay(50);

@@ -7,7 +7,8 @@ namespace PgCluster.Tests.Integration.Applications;
 
 /// <summary>
 /// A power cut of the host that has the primary and the first pooler of the connection string. Without the string's timeouts the
-/// writers would hang for as long as TCP retransmits, which is 15 minutes.
+/// writers would hang for as long as TCP retransmits, which is 15 minutes. JDBC and Npgsql have no such timeout, and use the pooler on
+/// the application's host.
 /// </summary>
 [Trait("Run", "all")]
 public sealed class LostPoolerHostTests
@@ -17,7 +18,7 @@ public sealed class LostPoolerHostTests
     [Fact]
     public Task Drivers_write_again_after_a_power_cut_of_their_first_host()
     {
-        DriverWriters.SkipUnlessInstalled();
+        DriverWaits.SkipUnlessInstalled();
         return HubTest.RunAsync(typeof(LostPoolerHostTests), nameof(On_the_network_of_the_hosts));
     }
 
@@ -37,8 +38,8 @@ public sealed class LostPoolerHostTests
         }
 
         await using var libpq = await StartAsync(ClientDriver.Libpq);
-        await using var jdbc = await StartAsync(ClientDriver.Jdbc);
-        await using var npgsql = await StartAsync(ClientDriver.Npgsql);
+        await using var jdbc = await StartAsync(ClientDriver.Jdbc, "app");
+        await using var npgsql = await StartAsync(ClientDriver.Npgsql, "app");
         DriverWriters[] all = [libpq, jdbc, npgsql];
         await Task.WhenAll(all.Select(writers => writers.UntilAllWriteAsync(first.Address, 5432, 0)));
 
@@ -56,8 +57,8 @@ public sealed class LostPoolerHostTests
                     + $"{string.Join("; ", writers.Errors.Distinct())}");
         }
 
-        async Task<DriverWriters> StartAsync(ClientDriver driver) =>
-            new(driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, Token)).Text, null);
+        async Task<DriverWriters> StartAsync(ClientDriver driver, params string[] poolers) => new(
+            driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, poolers, Token)).Text, null);
     }
 
     private static async Task<(string Address, long At)> UntilPromotedAsync(string[] standbys)

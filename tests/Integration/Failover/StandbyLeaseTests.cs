@@ -30,6 +30,11 @@ public sealed class StandbyLeaseTests(StandbyLeaseLab lab) : IClassFixture<Stand
         Assert.False(postmaster.IsRunning);
         Assert.Equal(0, (await meter.StopAsync(CancellationToken.None)).LostCommits);
         Assert.Contains(await lab.Cluster.GetHistoryAsync(Token), entry => entry.Why.Contains("standby lease", StringComparison.Ordinal));
+
+        // The agent was back within leader.ttl, so the failover was a false alarm.
+        await Poll.UntilAsync("the check reports the false alarm", async () => (await lab.Cluster.CheckAsync(Token)).Any(check =>
+            check is { Name: "FailoverTime", Status: CheckStatus.Warning } && check.Evidence.Contains(primary, StringComparison.Ordinal)));
+        Assert.Equal(lab.Config.Leader.Ttl, (await lab.Cluster.GetClusterAsync(Token)).FailoverTime);
     }
 
     [Fact]
@@ -58,6 +63,7 @@ public sealed class StandbyLeaseTests(StandbyLeaseLab lab) : IClassFixture<Stand
 
     private async Task<string> PrimaryWithLeaseAsync()
     {
+        await lab.Store.DeleteAsync(StoreKeys.Silences, Token);
         await lab.WaitUntilSoundAsync();
         await Poll.UntilAsync(
             "both standbys grant the lease", async () => await LeaseAsync() is { Grants.Count: 2 }, TimeSpan.FromMinutes(3));

@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace PgCluster.Tests.Integration.Simulation;
 
 public sealed class SeedTests
@@ -24,6 +26,17 @@ public sealed class SeedTests
     [Trait("Run", "all")]
     public async Task Scripted_scenarios_pass_with_more_seeds() =>
         Assert.Contains("scenarios, 0 failed", await Simulator.RunAsync("scenarios", $"{SeedsPerScenario}"));
+
+    [Fact]
+    public async Task No_failover_needs_more_round_trips_than_before()
+    {
+        var counts = (await Simulator.RunAsync("round-trips")).Trim().Split('\n').Select(line => line.Split(' '))
+            .ToDictionary(words => words[0], words => double.Parse(words[1], CultureInfo.InvariantCulture));
+
+        Assert.InRange(counts["planned"], 5, 12.7);
+        Assert.InRange(counts["crash"], 5, 10);
+        Assert.InRange(counts["lost-host"], 5, 13.7);
+    }
 
     [Fact]
     [Trait("Run", "all")]

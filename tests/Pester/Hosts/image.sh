@@ -4,7 +4,7 @@
 set -euo pipefail
 
 cache=/var/cache/pgcluster-hosts
-image=$cache/$1-2
+image=$cache/$1-3
 mkdir -p $cache
 exec 9>$cache/lock
 flock 9
@@ -17,7 +17,8 @@ if [ ! -d "$image" ]; then
         --include=systemd,systemd-sysv,systemd-container,dbus,libpam-systemd,openssh-server,ifupdown,iproute2,procps,sudo,ca-certificates \
         "$1" "$new"/root
     cp /etc/resolv.conf /etc/hosts "$new"/root/etc/
-    chroot "$new"/root sh -ec 'apt-get clean; apt-get update; apt-get install -y --download-only postgresql pgbouncer etcd-server etcd-client pgbackrest'
+    chroot "$new"/root sh -ec 'apt-get clean; apt-get update; apt-get install -y --download-only postgresql pgbouncer etcd-server etcd-client pgbackrest
+        apt-get install -y --download-only --no-install-recommends patroni python3-etcd'
     mv "$new"/root/var/cache/apt/archives/*.deb "$new"/repository
     (cd "$new"/repository && dpkg-scanpackages . >Packages)
     echo 'deb [trusted=yes] file:/opt/repository ./' >"$new"/root/etc/apt/sources.list

@@ -101,6 +101,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     public ClusterSetup With(string node, Func<ClusterConfig, ClusterConfig> edit) =>
         this with { Overrides = Overrides.Add(node, edit(Config)) };
 
+    public ClusterSetup WithPoolerOnEveryNode() => this with { Config = Config with { Poolers = [.. Config.Nodes.Select(PoolerOn)] } };
+
     public ClusterSetup WithBackups() => this with
     {
         Config = Config with

@@ -7,6 +7,9 @@ internal sealed class Network(World world)
     private readonly List<(Host From, Host To)> _blocks = [];
     private readonly List<(Host From, int Boot, Host To, Action Arrive)> _held = [];
 
+    /// <summary>A constant round trip between any two hosts; null for short random ones.</summary>
+    public TimeSpan? RoundTrip { get; set; }
+
     public bool Connects(Host from, Host to) => to.IsOn && !IsCut(from, to) && !IsCut(to, from);
 
     /// <summary>True while a firewall drops the calls from one host to the agent of another. Replication is not affected.</summary>
@@ -70,7 +73,7 @@ internal sealed class Network(World world)
     }
 
     public TimeSpan Latency(Host from, Host to) =>
-        from == to ? Ms(0.1) : world.Dice.Between(Ms(0.1), Ms(1.5) + from.ExtraLatency + to.ExtraLatency);
+        from == to ? Ms(0.1) : (RoundTrip / 2) ?? world.Dice.Between(Ms(0.1), Ms(1.5) + from.ExtraLatency + to.ExtraLatency);
 
     private bool IsCut(Host from, Host to) => _cuts.Contains((from, to));
 }

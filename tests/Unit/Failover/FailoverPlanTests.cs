@@ -66,7 +66,7 @@ public sealed class FailoverPlanTests
 
     public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, Reason, string>
     {
-        { "no quorum", v => v with { Store = v.Store with { HasQuorum = false } }, Reason.NoQuorum, "StoreQuorum" },
+        { "no quorum", v => v with { Store = new(HasQuorum: false, 0, []) }, Reason.NoQuorum, "StoreQuorum" },
         {
             "lock held", v => v with { Lock = new StoreLockState("k", 1, new LockHolder("ann@db", "failover to pg03")) }, Reason.LockHeld,
             "ann@db for failover to pg03"

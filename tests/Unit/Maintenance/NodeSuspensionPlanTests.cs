@@ -110,7 +110,7 @@ public sealed class NodeSuspensionPlanTests
         new TheoryData<string, Func<ClusterView, ClusterView>, NodeSuspensionRequest, Reason>
         {
             { "unknown", v => v, Request with { Node = "pg09" }, Reason.NodeNotFound },
-            { "no quorum", v => v with { Store = v.Store with { HasQuorum = false } }, Request, Reason.NoQuorum },
+            { "no quorum", v => v with { Store = new(HasQuorum: false, 0, []) }, Request, Reason.NoQuorum },
             { "locked", v => v with { Lock = new StoreLockState("k", 1, new LockHolder("bob@db", "x")) }, Request, Reason.LockHeld },
             { "silent, to be drained", v => v.Silent("pg03"), Request with { Drain = true }, Reason.AgentUnreachable },
             {

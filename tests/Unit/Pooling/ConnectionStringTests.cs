@@ -29,14 +29,41 @@ public sealed class ConnectionStringTests
     [InlineData(
         ClientDriver.Jdbc,
         "jdbc:postgresql://10.0.0.11:6432,[fd00::12]:6433/shop?user=app&sslmode=verify-full&sslrootcert=/etc/ssl/shop.pem"
-        + "&connectTimeout=2&socketTimeout=7&tcpKeepAlive=true&prepareThreshold=0")]
+        + "&connectTimeout=2&tcpKeepAlive=true&prepareThreshold=0")]
     [InlineData(
         ClientDriver.Npgsql,
         "Host=10.0.0.11:6432,[fd00::12]:6433;Database=shop;Username=app;SSL Mode=VerifyFull;Root Certificate=/etc/ssl/shop.pem;Timeout=2;"
-        + "Command Timeout=7;Cancellation Timeout=-1;GSS Encryption Mode=Disable;Tcp Keepalive=true;Tcp Keepalive Time=2;"
+        + "Command Timeout=0;Cancellation Timeout=-1;GSS Encryption Mode=Disable;Tcp Keepalive=true;Tcp Keepalive Time=2;"
         + "Tcp Keepalive Interval=1;No Reset On Close=true;Max Auto Prepare=0")]
     public void It_lists_all_poolers_with_timeouts(ClientDriver driver, string expected) =>
         Assert.Equal(expected, ClientConnectionString.Build(driver, Config, Login));
+
+    [Theory]
+    [InlineData(1.5, 10, "tcp_user_timeout=3100&keepalives_idle=1&")]
+    [InlineData(4, 10, "tcp_user_timeout=5000&keepalives_idle=2&")]
+    [InlineData(4, 30, "tcp_user_timeout=8000&keepalives_idle=3&")]
+    public void Libpq_leaves_a_lost_pooler_sooner_with_a_standby_lease(double lease, int ttl, string expected)
+    {
+        var config = Config with { Leader = new() { StandbyLease = TimeSpan.FromSeconds(lease), Ttl = TimeSpan.FromSeconds(ttl) } };
+
+        Assert.Contains(expected, ClientConnectionString.Build(ClientDriver.Libpq, config, Login), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(ClientDriver.Jdbc, "a b", true)]
+    [InlineData(ClientDriver.Npgsql, "a b", true)]
+    [InlineData(ClientDriver.Jdbc, "B", false)]
+    [InlineData(ClientDriver.Libpq, "a b", false)]
+    public void A_driver_that_cannot_detect_a_lost_pooler_is_offered_a_local_one(ClientDriver driver, string poolers, bool warns)
+    {
+        var advice = ConnectionAdvice.For(driver, ConnectionAdvice.Select(Config, poolers.Split(' ')), [Pooler("a"), Pooler("b")], Login);
+
+        Assert.Equal(warns, advice.Warnings.Any(warning => warning.Contains("-PoolerOnly", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void An_unknown_pooler_is_refused() =>
+        Assert.Equal(Reason.PoolerNotFound, Assert.Throws<PgClusterException>(() => ConnectionAdvice.Select(Config, ["c"])).Reason);
 
     [Fact]
     public void Names_and_paths_survive_quoting() => Prop.ForAll(
@@ -73,7 +100,7 @@ public sealed class ConnectionStringTests
         var advice = Advise(ClientDriver.Jdbc, Pooler("a"), Pooler("b") with { Settings = null });
 
         Assert.Matches("sslmode=verify-full&sslrootcert=/tls/ca.pem.*prepareThreshold=0", advice.ConnectionString);
-        Assert.Contains("pooler b are unknown", Assert.Single(advice.Warnings), StringComparison.Ordinal);
+        Assert.Contains("pooler b are unknown", advice.Warnings[0], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -82,7 +109,8 @@ public sealed class ConnectionStringTests
         var advice = Advise(ClientDriver.Jdbc, Pooler("a", tls: "disable"), Pooler("b") with { Databases = ["crm"] });
 
         Assert.DoesNotContain("sslmode", advice.ConnectionString, StringComparison.Ordinal);
-        Assert.Equal(["Pooler b does not list database shop", "Pooler a does not offer TLS"], advice.Warnings.Select(w => w.Split('.')[0]));
+        Assert.Equal(
+            ["Pooler b does not list database shop", "Pooler a does not offer TLS"], advice.Warnings.Take(2).Select(w => w.Split('.')[0]));
     }
 
     private static ConnectionAdvice Advise(ClientDriver driver, params PoolerInfo[] poolers) =>

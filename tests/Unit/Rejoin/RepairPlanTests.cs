@@ -43,7 +43,7 @@ public sealed class RepairPlanTests
                 "pg03", RepairMethod.Auto, Reason.LockHeld, "bob@db"
             },
             {
-                "no quorum", v => (v with { Store = v.Store with { HasQuorum = false } }).Down("pg03"), "pg03", RepairMethod.Auto,
+                "no quorum", v => (v with { Store = new(HasQuorum: false, 0, []) }).Down("pg03"), "pg03", RepairMethod.Auto,
                 Reason.NoQuorum, "StoreQuorum"
             },
         };

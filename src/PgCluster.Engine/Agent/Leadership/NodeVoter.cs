@@ -7,14 +7,29 @@ namespace PgCluster.Engine.Agent;
 /// <summary>Casts this node's vote in the elections and forced failovers of every node.</summary>
 internal sealed class NodeVoter(NodeContext node)
 {
+    // Too short for another leader to be elected and to fall silent, which the shared vote would not know of.
+    private static readonly TimeSpan SharingLimit = TimeSpan.FromSeconds(1);
+
+    private (NodeReport Vote, long BeganAt, long EndedAt)? _latest;
+
     /// <summary>The term of the silent leader whose key still existed at this node's last vote.</summary>
     public string? VotedAgainst { get; private set; }
 
-    /// <summary>See <see cref="INodeAgent.VoteAsync"/>.</summary>
+    /// <summary>
+    /// See <see cref="INodeAgent.VoteAsync"/>. The standbys hold their elections at the same time, so a request that arrives during a vote
+    /// gets the same one. The standby was detached until after that request, as if the vote had been cast for it.
+    /// </summary>
     public async Task<NodeReport> VoteAsync(CancellationToken cancellationToken)
     {
+        var arrivedAt = node.Time.GetTimestamp();
         using var gate = await node.EnterAsync(cancellationToken);
-        return await VoteWithGateAsync(cancellationToken);
+        if (_latest is not { } latest || latest.EndedAt <= arrivedAt || node.Time.GetElapsedTime(latest.BeganAt) > SharingLimit)
+        {
+            var beganAt = node.Time.GetTimestamp();
+            _latest = latest = (await VoteWithGateAsync(cancellationToken), beganAt, node.Time.GetTimestamp());
+        }
+
+        return latest.Vote;
     }
 
     public async Task<NodeReport> VoteWithGateAsync(CancellationToken cancellationToken)

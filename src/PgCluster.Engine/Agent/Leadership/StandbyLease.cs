@@ -8,13 +8,15 @@ namespace PgCluster.Engine.Agent;
 /// <summary>
 /// The leader's side of leader.standby_lease. From the moment a <see cref="StandbyLeaseRecord"/> may be in etcd until it is certainly
 /// withdrawn or its term is over, the software watchdog freezes the server unless the recorded grants are renewed in time. A leader whose
-/// renewals are late withdraws the lease, and depends only on leader.ttl for a while.
+/// renewals are late withdraws the lease, and depends only on leader.ttl for a while. <see cref="FailoverTimeRule"/> decides
+/// the length, which changes only while the lease is withdrawn.
 /// </summary>
 internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, ISoftwareWatchdog guard, ILogger logger)
 {
     private static readonly IReadOnlyDictionary<string, string> NoGrants = new Dictionary<string, string>();
 
-    private readonly StandbyLeaseTiming _timing = new(node.Config.Leader.StandbyLease);
+    private readonly StandbyLeaseTiming _configured = new(node.Config.Leader.StandbyLease);
+    private readonly SilenceRecorder _silences = new(node, logger);
     private readonly Lock _sync = new();
     private readonly Dictionary<string, Task> _requests = [];
 
@@ -23,6 +25,8 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     // The record that the standbys may act on, and the time from which its current lease counts.
     private StandbyLeaseRecord? _binding;
+    private StandbyLeaseTiming _timing = new(node.Config.Leader.StandbyLease);
+    private FailoverTime? _wanted;
     private long _renewedAt;
     private bool _isInDoubt;
     private bool _wasFrozen;
@@ -33,15 +37,20 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     private bool AwaitsHandoff => _handoffAt != long.MinValue && node.Time.GetElapsedTime(_handoffAt) < node.Config.Leader.Ttl;
 
     // The standbys use the lease only for a failover that loses no commit.
-    private bool IsWanted => !_isRetired && !AwaitsHandoff && node.Lease is { IsHeld: true, Enforced: true, HasYielded: false }
-        && leader.LastServing is { Policy.Count: > 0, Server.DurabilityGaps: null or [] } && guard.CanFreeze;
+    private bool IsSynchronous => leader.LastServing is { Policy.Count: > 0, Server.DurabilityGaps: null or [] };
+
+    // The renewals continue while the rule wants no lease, because they measure the silences.
+    private bool IsPossible => !_isRetired && !AwaitsHandoff && node.Lease is { IsHeld: true, Enforced: true, HasYielded: false }
+        && IsSynchronous && guard.CanFreeze;
+
+    private bool IsWanted => IsPossible && _wanted is { UsesStandbyLease: true } wanted && wanted.Length == _timing.Length;
 
     /// <summary>Runs until cancelled. It then withdraws the lease, so that the server is not frozen while no agent runs.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        await MaintainAsync(() => _timing.Length > TimeSpan.Zero, cancellationToken);
+        await MaintainAsync(() => _configured.Length > TimeSpan.Zero, cancellationToken);
         Retire();
-        using var limit = new CancellationTokenSource(_timing.Length, node.Time);
+        using var limit = new CancellationTokenSource(_configured.Length, node.Time);
         await MaintainAsync(() => _binding is not null, limit.Token);
     }
 
@@ -61,12 +70,25 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         }
     }
 
-    /// <summary>Takes the record that a round has read. A restore of etcd can bring back one that was withdrawn.</summary>
-    public void Saw(StandbyLeaseRecord? recorded)
+    /// <summary>Takes the state that a round has read. A restore of etcd can bring back a record that was withdrawn.</summary>
+    public void Observe(ClusterState state)
     {
+        string[] available =
+        [
+            .. node.Others.Where(name => node.IsHealthy(name) != false
+                && leader.LastServing?.Server.Standbys.Any(standby => standby.Name == name && standby.State == "streaming") == true),
+        ];
         lock (_sync)
         {
-            _isInDoubt |= recorded is not null && recorded.Term == node.Lease.Term && !(_binding is { } own && Agree(own, recorded.Grants));
+            _isInDoubt |= state.StandbyLease is { } recorded && recorded.Term == node.Lease.Term
+                && !(_binding is { } own && Agree(own, recorded.Grants));
+            _wanted = FailoverTimeRule.Decide(node.Config, node.Self.Name, available, state.Silences, node.Time.GetUtcNow());
+            node.FailoverTime = !_wanted.UsesStandbyLease || (_binding is not null && IsWanted) ? _wanted : FailoverTimeRule.WithoutLease(
+                node.Config, FailoverTime.LeaderTtl,
+                !IsSynchronous ? "commits do not wait for a standby"
+                : !guard.CanFreeze ? "the software watchdog cannot freeze the server"
+                : _lateAt is not null ? "a renewal of the standby lease was late within the last minute"
+                : "the standbys have not granted the standby lease yet");
         }
     }
 
@@ -75,24 +97,41 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     private async Task MaintainAsync(Func<bool> continues, CancellationToken cancellationToken)
     {
-        var changing = Task.CompletedTask;
+        var (changing, recording) = (Task.CompletedTask, Task.CompletedTask);
         while (continues() && !cancellationToken.IsCancellationRequested)
         {
             ForgetEndedTerm();
             ReportFreeze();
-            if (IsWanted || _binding is not null || _isInDoubt)
+            var isRenewing = IsPossible || _binding is not null || _isInDoubt;
+            if (isRenewing)
             {
+                AdoptLength();
                 Renew(cancellationToken);
                 changing = changing.IsCompleted ? ChangeAsync(cancellationToken) : changing;
             }
 
+            recording = recording.IsCompleted ? _silences.RecordAsync(isRenewing, _binding is not null, cancellationToken) : recording;
+
             // Do not wait out the interval after the last withdrawal, because a handoff waits for it.
-            var interval = Task.Delay(_timing.RenewalInterval, node.Time, cancellationToken);
+            var interval = Task.Delay(_configured.RenewalInterval, node.Time, cancellationToken);
             await Task.WhenAny(interval, changing);
             await (continues() ? interval : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        await changing;
+        await Task.WhenAll(changing, recording);
+    }
+
+    /// <summary>A standby's promise lasts only for the length that was requested, so earlier renewals do not count.</summary>
+    private void AdoptLength()
+    {
+        lock (_sync)
+        {
+            if (_binding is null && _wanted is { UsesStandbyLease: true } wanted && wanted.Length != _timing.Length)
+            {
+                _timing = new(wanted.Length);
+                _renewals.Clear();
+            }
+        }
     }
 
     private void ForgetEndedTerm()
@@ -145,21 +184,30 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     private async Task RenewAsync(string name, CancellationToken cancellationToken)
     {
-        var sentAt = node.Time.GetTimestamp();
-        using var limit = new TimeLimit(_timing.LateAfter, node.Time, cancellationToken);
+        var (sentAt, timing) = (node.Time.GetTimestamp(), _timing);
+        using var limit = new TimeLimit(timing.LateAfter, node.Time, cancellationToken);
         try
         {
-            var grant = await node.Peers.Grantor(name).RenewGrantAsync(node.Self.Name, _timing.Length, limit.Token);
+            var grant = await node.Peers.Grantor(name).RenewGrantAsync(node.Self.Name, timing.Length, limit.Token);
             lock (_sync)
             {
-                _lateAt = IsLate ? node.Time.GetTimestamp() : _lateAt;
-                _renewals[name] = (grant, sentAt);
-                Extend();
+                _silences.Heard(sentAt, _binding?.Term, _timing);
+                if (timing == _timing)
+                {
+                    _lateAt = IsLate ? node.Time.GetTimestamp() : _lateAt;
+                    _renewals[name] = (grant, sentAt);
+                    Extend();
+                }
             }
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            // The health observers report a node that does not respond.
+            // An agent that is restarting is no silence of the network. The health observers report a node that does not respond.
+            if (!limit.Token.IsCancellationRequested && _silences.IsOverdue
+                && await node.HostAnswersAsync(name, _configured.RenewalInterval, CancellationToken.None))
+            {
+                _silences.Heard(sentAt, null, timing);
+            }
         }
     }
 
@@ -211,7 +259,8 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
             {
                 return _isInDoubt ? "its record in etcd is uncertain"
                     : _binding is null ? null
-                    : !IsWanted ? "the agent is stopping, automatic failover is off, or commits do not wait for a standby"
+                    : !IsPossible ? "the agent is stopping, automatic failover is off, or commits do not wait for a standby"
+                    : !IsWanted ? _wanted!.Why
                     : _lateAt is not null ? "a renewal was late"
                     : !Agree(_binding, GrantsRenewedWithin(_timing.Patience)) ? "the standbys have changed"
                     : null;
@@ -257,7 +306,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         if (await WriteAsync(Bind, cancellationToken) && _binding is { } record)
         {
             _isInDoubt = false;
-            LogRecorded(node.Self.Name, record.Grants.Count);
+            LogRecorded(node.Self.Name, _timing.Length.TotalSeconds, record.Grants.Count);
         }
 
         IReadOnlyDictionary<string, string>? Bind()
@@ -265,7 +314,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
             lock (_sync)
             {
                 var grants = GrantsRenewedWithin(_timing.LateAfter);
-                if (grants.Count == 0 || term is null || term != node.Lease.Term || AwaitsHandoff)
+                if (grants.Count == 0 || term is null || term != node.Lease.Term || !IsWanted)
                 {
                     return null;
                 }
@@ -290,10 +339,10 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
                 cancellationToken)).Succeeded;
     }
 
-    [LoggerMessage(2105, LogLevel.Information, "{Node} holds the standby lease; standbys that grant it: {Standbys}")]
-    private partial void LogRecorded(string node, int standbys);
+    [LoggerMessage(2105, LogLevel.Information, "{Node} holds the standby lease of {Seconds} s; standbys that grant it: {Standbys}")]
+    private partial void LogRecorded(string node, double seconds, int standbys);
 
-    [LoggerMessage(2106, LogLevel.Information, "{Node} withdrew the standby lease, so only leader.ttl applies for now: {Why}")]
+    [LoggerMessage(2106, LogLevel.Information, "{Node} withdrew the standby lease: {Why}")]
     private partial void LogWithdrawn(string node, string why);
 
     [LoggerMessage(2115, LogLevel.Warning, "PostgreSQL on {Node} is frozen until the standby lease is renewed, or withdrawn in etcd")]

@@ -40,6 +40,7 @@ internal static class Checkup
         .. Standbys(facts.View),
         .. DurabilityCheckup.Run(facts.View),
         DataLossBound.Check(facts.View, facts.Config),
+        .. FailoverTimeCheck.Run(facts.View, facts.Config),
         .. Agreement(facts),
         .. Clocks(facts),
         .. Suspensions(facts),
@@ -72,9 +73,7 @@ internal static class Checkup
         var seen = string.Create(CultureInfo.InvariantCulture, $"{healthy} of {store.Endpoints.Count} endpoints are healthy");
         yield return store.HasQuorum
             ? new("StoreQuorum", CheckStatus.Passed, $"etcd has a quorum; {seen}")
-            : new(
-                "StoreQuorum", CheckStatus.Failed, $"etcd has no quorum; {seen}",
-                "restore the etcd quorum first; the cluster cannot be changed without it", Reason.NoQuorum);
+            : CommonChecks.NoQuorum(store);
         if (CommonChecks.StoreFull(store) is { } full)
         {
             yield return full;
@@ -367,7 +366,8 @@ internal static class Checkup
                 "ServerSettings", CheckStatus.Warning,
                 $"the PostgreSQL settings of {string.Join(", ", unknown)} cannot be read from this machine"
                     + (facts.SettingsErrors.TryGetValue(unknown[0], out var error) ? $": {error}" : ""),
-                "run the check on a node; if the login was refused, allow postgres.user to log in from this machine", Reason.PostgresUnavailable);
+                "run the check on a node; if the login was refused, allow postgres.user to log in from this machine",
+                Reason.PostgresUnavailable);
         }
 
         var asked = answering.Where(n => facts.Settings.ContainsKey(n.Name))

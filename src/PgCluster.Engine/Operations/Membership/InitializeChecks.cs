@@ -8,7 +8,7 @@ internal static class InitializeChecks
 {
     public static PreflightCheck Quorum(InitializeFacts facts) => facts.Store.HasQuorum
         ? new("StoreQuorum", CheckStatus.Passed, "etcd has a quorum")
-        : new("StoreQuorum", CheckStatus.Failed, "etcd has no quorum", "restore the etcd quorum first", Reason.NoQuorum);
+        : CommonChecks.NoQuorum(facts.Store);
 
     public static IEnumerable<PreflightCheck> Store(InitializeFacts facts, string remedy)
     {

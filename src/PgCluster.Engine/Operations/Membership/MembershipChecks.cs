@@ -89,9 +89,7 @@ internal static class MembershipChecks
     {
         yield return facts.View.Store.HasQuorum
             ? new("StoreQuorum", CheckStatus.Passed, "etcd has a quorum")
-            : new(
-                "StoreQuorum", CheckStatus.Failed, "etcd has no quorum",
-                "restore the etcd quorum first; the cluster cannot be changed without it", Reason.NoQuorum);
+            : CommonChecks.NoQuorum(facts.View.Store);
         yield return facts.Initialized
             ? new("Initialized", CheckStatus.Passed, "the cluster is initialized")
             : new(

@@ -16,13 +16,16 @@ internal sealed record ClientLogin(string Database, string? User, string? CaFile
 }
 
 /// <summary>
-/// Builds a connection string that lists all poolers. Its timeouts follow leader.ttl, so that a client whose pooler's host is lost
-/// has moved to another pooler when the automatic failover ends.
+/// Builds a connection string that lists all poolers. Its timeouts follow the leases, so that a client whose pooler's host is lost moves to
+/// another pooler. None of them limits the duration of a statement.
 /// </summary>
 internal static class ClientConnectionString
 {
     // Seconds for a connection attempt at one pooler. libpq before version 17 accepts no less.
     private const int ConnectTimeout = 2;
+
+    // Allows three keepalive probes. With fewer, ordinary packet loss would end long statements and idle connections.
+    private const int LeastUserTimeoutMs = 3100;
 
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the cluster has no pooler.</exception>
     public static string Build(ClientDriver driver, ClusterConfig config, ClientLogin login)
@@ -37,43 +40,43 @@ internal static class ClientConnectionString
         var hosts = string.Join(',', config.Poolers.Select(pooler => new HostPort(pooler.Host, pooler.Port)).Distinct());
         return driver switch
         {
-            ClientDriver.Libpq => Libpq(hosts, login, config.Leader.Ttl),
-            ClientDriver.Jdbc => Jdbc(hosts, login, config.Leader.Ttl),
-            ClientDriver.Npgsql => Npgsql(hosts, login, config.Leader.Ttl),
+            ClientDriver.Libpq => Libpq(hosts, login, UserTimeoutMs(config.Leader)),
+            ClientDriver.Jdbc => Jdbc(hosts, login),
+            ClientDriver.Npgsql => Npgsql(hosts, login, UserTimeoutMs(config.Leader)),
             _ => throw new ArgumentOutOfRangeException(nameof(driver)),
         };
     }
 
     /// <summary>
-    /// Seconds that JDBC and Npgsql wait for an answer. Neither can set TCP_USER_TIMEOUT, so only this limit detects a lost host
-    /// while a statement is in flight. It also limits the statement's duration. The rest of the lease is for reconnecting.
+    /// The time without an acknowledgement after which libpq gives up a connection. Without a standby lease it is half of leader.ttl,
+    /// because a statement that is sent just before the keepalives expire starts the timeout a second time.
     /// </summary>
-    private static int ReadTimeout(TimeSpan leaderTtl) => (int)Math.Ceiling(leaderTtl.TotalSeconds * 7 / 10);
+    private static long UserTimeoutMs(LeaderConfig leader) => (long)Math.Min(
+        leader.Ttl.TotalMilliseconds / 2,
+        leader.StandbyLease == TimeSpan.Zero ? double.MaxValue : Math.Max(LeastUserTimeoutMs, leader.StandbyLease.TotalMilliseconds * 2));
 
-    // Half of the lease: a statement that is sent just before the keepalives expire starts the timeout a second time.
-    private static string Libpq(string hosts, ClientLogin login, TimeSpan ttl) =>
+    private static string Libpq(string hosts, ClientLogin login, long timeoutMs) =>
         $"postgresql://{(login.User is null ? "" : Uri.EscapeDataString(login.User) + "@")}{hosts}/{Escape(login.Database)}?" + Query(
         [
             .. VerifiedTls(login),
             ("connect_timeout", Number(ConnectTimeout)),
-            ("tcp_user_timeout", Number((long)ttl.TotalMilliseconds / 2)),
-            ("keepalives_idle", Number(KeepaliveIdle(ttl))),
+            ("tcp_user_timeout", Number(timeoutMs)),
+            ("keepalives_idle", Number(KeepaliveIdle(timeoutMs))),
             ("keepalives_interval", "1"),
             ("keepalives_count", "3"),
         ]);
 
-    private static string Jdbc(string hosts, ClientLogin login, TimeSpan ttl) =>
+    private static string Jdbc(string hosts, ClientLogin login) =>
         $"jdbc:postgresql://{hosts}/{Escape(login.Database)}?" + Query(
         [
             ("user", login.User),
             .. VerifiedTls(login),
             ("connectTimeout", Number(ConnectTimeout)),
-            ("socketTimeout", Number(ReadTimeout(ttl))),
             ("tcpKeepAlive", "true"),
             ("prepareThreshold", login.PreparedStatements ? null : "0"),
         ]);
 
-    private static string Npgsql(string hosts, ClientLogin login, TimeSpan ttl)
+    private static string Npgsql(string hosts, ClientLogin login, long timeoutMs)
     {
         (string Name, string? Value)[] settings =
         [
@@ -83,7 +86,7 @@ internal static class ClientConnectionString
             ("SSL Mode", login.CaFile is null ? null : "VerifyFull"),
             ("Root Certificate", login.CaFile),
             ("Timeout", Number(ConnectTimeout)),
-            ("Command Timeout", Number(ReadTimeout(ttl))),
+            ("Command Timeout", "0"),
 
             // A cancelled wait for a synchronous standby is reported as a successful commit: close the connection instead.
             ("Cancellation Timeout", "-1"),
@@ -91,7 +94,7 @@ internal static class ClientConnectionString
             // PgBouncer has no GSSAPI encryption, and with it Npgsql sends a cancel request to a lost host twice.
             ("GSS Encryption Mode", "Disable"),
             ("Tcp Keepalive", "true"),
-            ("Tcp Keepalive Time", Number(KeepaliveIdle(ttl))),
+            ("Tcp Keepalive Time", Number(KeepaliveIdle(timeoutMs))),
             ("Tcp Keepalive Interval", "1"),
 
             // In a transaction pool, DISCARD ALL would reset an arbitrary server connection.
@@ -104,7 +107,7 @@ internal static class ClientConnectionString
     private static (string, string?)[] VerifiedTls(ClientLogin login) =>
         login.CaFile is null ? [] : [("sslmode", "verify-full"), ("sslrootcert", login.CaFile)];
 
-    private static long KeepaliveIdle(TimeSpan ttl) => Math.Max(1, (long)ttl.TotalSeconds / 5);
+    private static long KeepaliveIdle(long timeoutMs) => Math.Max(1, timeoutMs * 2 / 5000);
 
     private static string Query((string Name, string? Value)[] parameters) => string.Join(
         '&', parameters.Where(p => p.Value is not null).Select(p => $"{p.Name}={string.Join('/', p.Value!.Split('/').Select(Escape))}"));

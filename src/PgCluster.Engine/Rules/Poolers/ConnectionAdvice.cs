@@ -48,10 +48,35 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
                 + "Use prepare_threshold=None with psycopg, or your driver's equivalent.");
         }
 
+        if (driver != ClientDriver.Libpq && config.Poolers is not [{ Node: "" }])
+        {
+            warnings.Add(
+                $"{(driver == ClientDriver.Jdbc ? "JDBC" : "Npgsql")} cannot tell a lost pooler host from a slow statement, "
+                + "so its clients can hang for 15 minutes or more. Install a pooler on the application's host with "
+                + "Add-PgClusterNode NAME -Install -PoolerOnly, and select it with -Pooler. If all statements are short, "
+                + $"set {(driver == ClientDriver.Jdbc ? "socketTimeout" : "Command Timeout")} instead.");
+        }
+
         return new(ClientConnectionString.Build(driver, config, login), warnings);
 
         string Names(Func<PoolerInfo, bool> which) => string.Join(", ", known.Where(which).Select(p => p.Name));
     }
+
+    /// <summary>The configuration with only these poolers, in this order.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PoolerNotFound"/>.</exception>
+    public static ClusterConfig Select(ClusterConfig config, IEnumerable<string> poolers) => config with
+    {
+        Poolers =
+        [
+            .. poolers.Select(name => config.Poolers.FirstOrDefault(p => p.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
+                ?? throw new PgClusterException(
+                    Reason.PoolerNotFound,
+                    $"no pooler is named {name}; the poolers are {string.Join(", ", config.Poolers.Select(p => p.Name))}")
+                {
+                    Target = name,
+                }).Distinct(),
+        ],
+    };
 
     /// <summary>The name of the poolers' read-only entry for a database.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the poolers have none in common.</exception>

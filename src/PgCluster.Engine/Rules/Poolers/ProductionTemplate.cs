@@ -48,6 +48,9 @@ internal static class ProductionTemplate
         .Replace("{{.Port}}", config.Nodes[0].Port.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
         .Replace("{{.Database}}", config.Postgres.Database, StringComparison.Ordinal);
 
+    /// <summary>A line that the templates of version 0.2.0 lack. It makes no client present a certificate.</summary>
+    public static string ClientCa(ClusterConfig config) => $"client_tls_ca_file = {config.Tls.CaFile}";
+
     /// <summary>The settings that do not depend on the host.</summary>
     /// <inheritdoc cref="Text"/>
     public static string[] Pooling(ClusterConfig config, string version) =>
@@ -88,6 +91,8 @@ internal static class ProductionTemplate
         .. If(
             config.Tls.Enabled,
             "client_tls_sslmode = require",
+            "; Without a CA file, every RELOAD loads the system's CAs while the clients of a failover wait.",
+            ClientCa(config),
             $"client_tls_cert_file = {config.Tls.CertFile}",
             $"client_tls_key_file = {config.Tls.KeyFile}"),
         .. If(config.Postgres.CaFile.Length > 0, "server_tls_sslmode = verify-full", $"server_tls_ca_file = {config.Postgres.CaFile}"),

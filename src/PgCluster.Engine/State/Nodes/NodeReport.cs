@@ -52,6 +52,9 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// <summary>The <see cref="ClusterPolicy"/> in the file that the agent has loaded; null from an older agent.</summary>
     public IReadOnlyDictionary<string, string>? FilePolicy { get; init; }
 
+    /// <summary>Null unless the node is the leader and automatic failover is on, and from an older agent.</summary>
+    public FailoverTime? FailoverTime { get; init; }
+
     /// <summary>How long a standby needs to replay the WAL that it has received; null while its replay keeps up.</summary>
     public double? ReplaySeconds { get; init; }
 

@@ -100,7 +100,14 @@ internal sealed record StoreLockState(string Key, long CreateRevision, LockHolde
 /// <param name="HasQuorum">True when a linearizable read is answered.</param>
 /// <param name="Revision">The store's revision; 0 without a quorum.</param>
 /// <param name="Endpoints">Each endpoint.</param>
-internal sealed record StoreHealth(bool HasQuorum, long Revision, IReadOnlyList<StoreEndpointHealth> Endpoints);
+internal sealed record StoreHealth(bool HasQuorum, long Revision, IReadOnlyList<StoreEndpointHealth> Endpoints)
+{
+    /// <summary>
+    /// True if the endpoints' responses do not show that the quorum is lost. A timeout shows nothing: it can be this client's own.
+    /// </summary>
+    public bool IsSlow => !HasQuorum && (Endpoints.Any(e => e.Healthy) || Endpoints.All(e => e.TimedOut))
+        && Endpoints.Count(e => e.Healthy || e.TimedOut) * 2 > Endpoints.Count;
+}
 
 /// <summary>One endpoint of the store.</summary>
 /// <param name="Endpoint">Its URL.</param>
@@ -110,6 +117,9 @@ internal sealed record StoreHealth(bool HasQuorum, long Revision, IReadOnlyList<
 /// <param name="Detail">The error when it does not answer.</param>
 internal sealed record StoreEndpointHealth(string Endpoint, bool Healthy, bool IsLeader, string Version, string Detail)
 {
+    /// <summary>True when it has neither responded nor refused the connection.</summary>
+    public bool TimedOut { get; init; }
+
     /// <summary>True when it takes no more writes until somebody makes room.</summary>
     public bool IsFull { get; init; }
 

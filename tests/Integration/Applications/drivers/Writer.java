@@ -2,7 +2,7 @@ import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 import java.sql.SQLException;
 
-/** Writer URL THREADS: commits through HikariCP until standard input ends. DriverWriters.cs describes the output. */
+/** Writer URL THREADS FIRST_STATEMENT: commits through HikariCP until standard input ends. DriverWriters.cs describes the output. */
 public class Writer {
     public static void main(String[] args) throws Exception {
         var config = new HikariConfig();
@@ -12,18 +12,22 @@ public class Writer {
         var pool = new HikariDataSource(config);
         for (int i = 0; i < Integer.parseInt(args[1]); i++) {
             int writer = i;
-            new Thread(() -> write(pool, writer)).start();
+            new Thread(() -> write(pool, writer, args[2])).start();
         }
 
         System.in.read();
         Runtime.getRuntime().halt(0);
     }
 
-    private static void write(HikariDataSource pool, int writer) {
+    private static void write(HikariDataSource pool, int writer, String firstStatement) {
         for (int number = 1; ; number++) {
             try (var connection = pool.getConnection();
                  var insert = connection.prepareStatement("INSERT INTO driver_writes VALUES ('Jdbc', ?, ?) RETURNING inet_server_addr() || ':' || inet_server_port()")) {
                 connection.setAutoCommit(false);
+                if (number == 1) {
+                    connection.createStatement().execute(firstStatement);
+                }
+
                 insert.setInt(1, writer);
                 insert.setInt(2, number);
                 var row = insert.executeQuery();

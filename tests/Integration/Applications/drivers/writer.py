@@ -1,4 +1,4 @@
-"""writer.py URI THREADS: commits through psycopg 3 until standard input ends. DriverWriters.cs describes the output."""
+"""writer.py URI THREADS FIRST_STATEMENT: commits through psycopg 3 until standard input ends. DriverWriters.cs describes the output."""
 import itertools
 import os
 import sys
@@ -33,6 +33,8 @@ def write(writer):
     for number in itertools.count(1):
         try:
             connection = connection or connect(sys.argv[1])
+            if number == 1:
+                connection.execute(sys.argv[3])
             server = connection.execute(INSERT, (writer, number)).fetchone()[0]
             connection.commit()
             say(f"ok {writer} {number} {server}")

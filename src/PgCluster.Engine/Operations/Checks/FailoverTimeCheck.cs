@@ -1,0 +1,22 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>States how long the primary's host can be silent before it is replaced, and why.</summary>
+internal static class FailoverTimeCheck
+{
+    /// <summary>Nothing unless the primary's agent reports the time. Other checks report a missing primary or standby.</summary>
+    public static IEnumerable<PreflightCheck> Run(ClusterView view, ClusterConfig config)
+    {
+        if (view.Primary?.Report?.FailoverTime is { } time)
+        {
+            var evidence = $"a lost host is replaced after {DurationText.Format(time.Length)}; {time.Why}";
+            yield return time.Cause is FailoverTime.FalseAlarm or FailoverTime.Silences
+                ? new("FailoverTime", CheckStatus.Warning, evidence,
+                    "find out why the network or the host was silent; when that is fixed, "
+                    + $"run etcdctl del {config.Etcd.Namespace}{StoreKeys.Silences}")
+                : new("FailoverTime", CheckStatus.Passed, evidence);
+        }
+    }
+}

@@ -1,0 +1,62 @@
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Faults;
+using PgCluster.Tests.Simulation.Pooling;
+
+namespace PgCluster.Tests.Simulation;
+
+/// <summary>
+/// Counts the round trips of a failover, as the growth of the slowest client's wait with the network's round trip. A request to the
+/// simulated etcd and a transaction's way to the primary are one round trip each, and connections need no handshake.
+/// </summary>
+internal static class RoundTrips
+{
+    private const int Seeds = 7;
+
+    private static readonly (TimeSpan Near, TimeSpan Far) Distances = (Ms(40), Ms(100));
+
+    public static IReadOnlyDictionary<string, Action<Scene>> Failovers { get; } = new Dictionary<string, Action<Scene>>
+    {
+        ["planned"] = scene => _ = scene.Cluster.Operator.FailOverAsync(new()),
+        ["crash"] = scene => scene.Victim.Server.Kill("by the fault"),
+        ["lost-host"] = scene => _ = HostFaults.WhileOffAsync(scene.Victim, async () => await scene.World.Outside.After(Seconds(12))),
+    };
+
+    /// <summary>The median of several seeds.</summary>
+    public static double Count(string failover) => Enumerable.Range(1, Seeds)
+        .Select(seed => (Measure(failover, seed, Distances.Far).Wait - Measure(failover, seed, Distances.Near).Wait)
+            / (Distances.Far - Distances.Near))
+        .Order().ElementAt(Seeds / 2);
+
+    public static (TimeSpan Wait, RunResult Run) Measure(string failover, long seed, TimeSpan roundTrip, bool traces = false)
+    {
+        var wait = TimeSpan.Zero;
+        var run = RunResult.Of(seed, traces, new(ClusterSetup.Shipped().WithPoolerOnEveryNode(), new(failover, async scene =>
+        {
+            scene.World.Network.RoundTrip = roundTrip;
+            var clients = Task.WhenAll(scene.Others.Select(node => WriteAsync(scene, node.Pooler!.Pooler!)));
+            await scene.WaitAsync(Seconds(3), Seconds(4));
+            Failovers[failover](scene);
+            wait = (await clients).Max();
+        })));
+        return run.Failure is null ? (wait, run) : throw new InvalidOperationException($"seed {seed} of {failover}: {run.Failure}");
+    }
+
+    /// <summary>Commits one transaction after another, and returns the longest time between two commits.</summary>
+    private static async Task<TimeSpan> WriteAsync(Scene scene, Pooler pooler)
+    {
+        var (last, longest, end) = (scene.World.Now, TimeSpan.Zero, scene.World.Now + Seconds(20));
+        while (scene.World.Now < end)
+        {
+            var done = new TaskCompletionSource<bool>();
+            pooler.Process.Post(() => pooler.Submit(done.SetResult));
+            if (await done.Task)
+            {
+                (last, longest) = (scene.World.Now, scene.World.Now - last > longest ? scene.World.Now - last : longest);
+            }
+
+            await scene.World.Outside.After(Ms(5));
+        }
+
+        return longest;
+    }
+}
