@@ -31,7 +31,7 @@ Describe 'A cluster that New-PgCluster of version 0.2.0 created' -Tag Cluster -S
     }
 
     It 'keeps its etcd after a manual renewal of the certificates' {
-        $seen.AfterManualRenewal | Should -Be $true, $true, $true
+        $seen.AfterManualRenewal | Should -Be 3
     }
 
     It 'gets poolers that follow the server' {

@@ -186,7 +186,8 @@ internal sealed class EtcdLease : IStoreLease
                 {
                     if (_client.RenewalTrouble.IsNews())
                     {
-                        EtcdLog.RenewalFailed(_client.Log, Name, endpoint.Name, e.Describe());
+                        var isLate = e is OperationCanceledException or RpcException { StatusCode: StatusCode.Cancelled };
+                        EtcdLog.RenewalFailed(_client.Log, Name, endpoint.Name, isLate ? "no response in time" : e.Describe());
                     }
 
                     if (e is RpcException

@@ -51,7 +51,7 @@ $seen.OldClient = Invoke-Previous '(Get-PgClusterNode -ConfigFile shop/cluster.t
 'pg01', 'pg02', 'pg03' | ForEach-Object { ssh $_ 'install -o etcd -m 600 /etc/pgcluster/etcd/* /etc/etcd' }
 ssh pg02 systemctl restart etcd
 Wait-Healthy
-$seen.AfterManualRenewal = Invoke-Etcd shop/etcd endpoint, health, --write-out=json | ConvertFrom-Json | ForEach-Object health
+$seen.AfterManualRenewal = [regex]::Count((Invoke-Etcd shop/etcd-ca/root endpoint, health), 'is healthy')
 $seen.NewRole = psql -XAtc 'SELECT current_user' (Get-Uri 10.0.0.12 crm:x)
 
 Add-BackupSection

@@ -48,10 +48,18 @@ function Invoke-Etcd([string] $Certificates, [string[]] $Arguments) {
 
 function Get-EtcdMember { (Invoke-Etcd shop/etcd member, list, --write-out=json | ConvertFrom-Json).members.name | Sort-Object }
 
+# etcd accepts a member's own certificate only from that member's address, so this one has no address. Returns its folder.
+function New-MemberCertificate([string] $Authority) {
+    $folder = New-Item -ItemType Directory -Force peer
+    openssl ecparam -name prime256v1 -genkey -out peer/host.key
+    openssl req -x509 -key peer/host.key -subj /CN=etcd-member -days 1 -CA "$Authority/ca.pem" -CAkey "$Authority/ca.key" -out peer/host.pem
+    $folder.FullName
+}
+
 # The ports of a host that accept the credentials of a directory.
 function Get-AcceptingPort([string] $Address, [string] $Directory) {
-    $member = Get-Item "$Directory/etcd-ca/etcd-member@*" -ErrorAction Ignore | Select-Object -First 1
-    $folders = [ordered]@{ '2379' = "$Directory/etcd"; '2380' = $member ?? "$Directory/etcd"; '8432' = "$Directory/tls"; '8433' = "$Directory/tls" }
+    $member = (Test-Path "$Directory/etcd-ca/ca.key") ? (New-MemberCertificate "$Directory/etcd-ca") : "$Directory/etcd"
+    $folders = [ordered]@{ '2379' = "$Directory/etcd"; '2380' = $member; '8432' = "$Directory/tls"; '8433' = "$Directory/tls" }
     $folders.Keys | Where-Object {
         $port, $folder = $_, $folders[$_]
         Test-Program { curl -sSk ($port -eq 2380 ? '--http1.1' : '--http2') --noproxy $Address --max-time 20 --cert "$folder/host.pem" --key "$folder/host.key" "https://${Address}:$port/version" }
