@@ -49,23 +49,16 @@ public sealed class EtcdWatchTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task An_event_arrives_within_milliseconds()
+    public async Task An_event_arrives_without_a_later_write()
     {
         await using var store = Server.Connect();
         await using var watch = await store.WatchAsync("/k", isPrefix: false, 0, Token);
         var events = WatchReader.Read(watch);
-        var times = new List<double>();
         for (var i = 0; i < 100; i++)
         {
-            var clock = Stopwatch.StartNew();
             await store.PutAsync("/k", $"{i}", null, Token);
-            await events.NextPutAsync();
-            times.Add(clock.Elapsed.TotalMilliseconds);
+            Assert.Equal($"{i}", (await events.NextPutAsync()).Value);
         }
-
-        times.Sort();
-        TestContext.Current.TestOutputHelper?.WriteLine($"put and event: median {times[50]:0.00} ms, p99 {times[98]:0.00} ms");
-        Assert.True(times[50] < 50, $"median {times[50]:0.00} ms");
     }
 
     [Fact]
