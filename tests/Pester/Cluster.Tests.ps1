@@ -200,6 +200,8 @@ Describe 'A cluster' -Tag Cluster {
         $uri = Get-PgConnectionString -User app 3> $null
         foreach ($pooler in Get-PgPooler) { $uri | Should -Match "$($pooler.Host):$($pooler.Port)" }
         Get-PgConnectionString Jdbc -CaFile /etc/ca.pem 3> $null | Should -Match '^jdbc:postgresql://.+/app\?sslmode=verify-full&sslrootcert=/etc/ca.pem&'
+        Get-PgConnectionString Jdbc -Pooler app -WarningVariable warnings | Should -Match '^jdbc:postgresql://[^,]+/app'
+        $warnings | Should -BeNullOrEmpty
     }
 
     It 'says which losses every acknowledged commit outlives' {

@@ -25,7 +25,7 @@ BeforeDiscovery {
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name'
         'Get-PgClusterSession'  = , 'Name'
         'Get-PgClusterSetting'  = 'ConfigFile', 'Connection', 'Setting', 'Node'
-        'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'ReadOnly', 'User'
+        'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'Pooler', 'ReadOnly', 'User'
         'Get-PgLostWrite'       = 'ConfigFile', 'Connection', 'Id', 'Node'
         'Get-PgNodeHealth'      = 'ConfigFile', 'Connection', 'Name'
         'Get-PgDaemon'          = 'ConfigFile', 'Connection', 'Name'

@@ -26,7 +26,10 @@ public sealed class ClusterLogTests(ServerTlsLab lab) : IClassFixture<ServerTlsL
         // Longer than the slowest periodic work: the rehearsal of a pause, every 20 s.
         await Task.Delay(TimeSpan.FromSeconds(25), Token);
 
-        AssertNone(before.SelectMany(log => File.ReadLines(log.Key).Skip(log.Value)));
+        // PostgreSQL announces a new synchronous standby only at that standby's next reply, which can be 10 s later.
+        AssertNone(before.SelectMany(log => File.ReadLines(log.Key).Skip(log.Value)).Where(line =>
+            !line.Contains("is now a candidate for quorum", StringComparison.Ordinal)
+            && !line.Contains("STATEMENT:  START_REPLICATION", StringComparison.Ordinal)));
     }
 
     [Fact]
