@@ -8,7 +8,8 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
     // The fault suite is a soak of its own, and one fault shows that it runs.
     static readonly Dictionary<string, string[]> Arguments = new(StringComparer.Ordinal)
     {
-        ["Backups"] = ["--scale", "1", "--rounds", "1", "--failovers", "1"],
+        ["Backups"] = ["--scale", "1", "--rounds", "1"],
+        ["Layouts"] = ["--failovers", "1", "--nodes", "4", "--databases", "3", "--idle-seconds", "2"],
         ["Failover"] = ["--rounds", "1", "--warmup", "0"],
         ["Faults"] = ["--rounds", "1", "--fault", "postmaster-kill"],
         ["Handoff"] = ["--rounds", "3"],

@@ -19,20 +19,20 @@ internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
 
     public PlaygroundInfo Playground => playground;
 
-    public static async Task<Site> CreateAsync(string name, bool backup, CancellationToken cancellationToken)
+    public static async Task<Site> CreateAsync(string name, CancellationToken cancellationToken)
     {
         string[] intervals = ["backup.full_interval", "backup.incremental_interval", "backup.test_interval"];
         var options = new PlaygroundOptions
         {
             Name = $"bench{Environment.ProcessId}-{name}",
             AgentExecutable = TestAgent.Path,
-            Backup = backup,
+            Backup = true,
             Settings = intervals.ToDictionary(option => option, _ => "0s"),
         };
         var site = new Site(await new PlaygroundManager().CreateAsync(options, null, cancellationToken));
 
         // The first backup creates the stanza, without which archive_command fails.
-        await (backup ? site.BackUpAsync(cancellationToken) : Task.CompletedTask);
+        await site.BackUpAsync(cancellationToken);
         return site;
     }
 
@@ -138,23 +138,6 @@ internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
         var clock = Stopwatch.StartNew();
         await _cluster.Backups.ListAsync(cancellationToken);
         return clock.Elapsed.TotalSeconds;
-    }
-
-    /// <summary>Returns the milliseconds for which a planned failover pauses sixteen writers.</summary>
-    public async Task<double> FailOverAsync(CancellationToken cancellationToken)
-    {
-        await using var writers = await WriteGapMeter.StartAsync(new() { Uri = playground.ClientUri, Writers = 16 }, cancellationToken);
-        IOperation failover;
-        do
-        {
-            await Task.Delay(TimeSpan.FromSeconds(1), cancellationToken);
-            failover = await _cluster.PrepareAsync(new FailoverRequest { Actor = Actor }, cancellationToken);
-        }
-        while (failover.Plan.Refusal is not null);
-
-        var report = await SucceedAsync(failover, cancellationToken);
-        await writers.StopAsync(cancellationToken);
-        return report.PausedSeconds!.Value * 1000;
     }
 
     public async Task WaitForAsync(string uri, string condition, CancellationToken cancellationToken)

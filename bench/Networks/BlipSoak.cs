@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using PgCluster.Client;
 using static System.FormattableString;
 
 namespace PgCluster.Bench.Networks;
@@ -67,7 +66,7 @@ internal sealed class BlipSoak(Bed bed, OurCluster cluster, Random random)
     {
         for (var clock = Stopwatch.StartNew(); clock.Elapsed < length; await Task.Delay(500, bed.Token))
         {
-            if (await ClusterConnection.OrNullAsync(cluster.Client.GetClusterAsync(bed.Token)) is { Primary: not null } now)
+            if (await cluster.FindSummaryAsync() is { Primary: not null } now)
             {
                 _isRecovering = (_isRecovering || now.Timeline > _latest.Timeline) && now.SynchronousStandbys.Count < 2;
                 var isAsynchronous = now.DataLossBound.Contains("commits exist only on", StringComparison.Ordinal);

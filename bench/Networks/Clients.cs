@@ -47,7 +47,7 @@ internal sealed class Clients : IAsyncDisposable
 
     public async ValueTask DisposeAsync() => await Task.WhenAll(All.Select(writers => writers.DisposeAsync().AsTask()));
 
-    private static Task<string> QueryAsync(Bed bed, IContender contender, string sql)
+    public static Task<string> QueryAsync(Bed bed, IContender contender, string sql)
     {
         Environment.SetEnvironmentVariable("PGPASSWORD", contender.Password);
         return bed.RunAsync("psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-c", sql, contender.Routes[0].ConnectionString);

@@ -15,14 +15,13 @@ internal sealed class FailoverRounds(Bed bed, IContender contender)
     public async Task RunAsync(int roundTripMs, int rounds)
     {
         bed.Switch.RoundTrip = TimeSpan.FromMilliseconds(roundTripMs);
-        var crash = $"kill -9 $(head -n 1 {contender.DataDirectory}/postmaster.pid)";
         for (var round = 0; round < rounds; round++)
         {
             await ReturnAsync(null);
 
             // New clients, because those of the last round have left the first node's pooler.
             await using var clients = await Clients.StartAsync(bed, contender);
-            await MeasureAsync(clients, "crash", () => bed.RunAsync("ssh", First, crash));
+            await MeasureAsync(clients, "crash", () => bed.CrashAsync(First, contender.DataDirectory));
             await ReturnAsync(clients);
             await MeasureAsync(clients, "lost host", () => bed.RunAsync("bed", "cut", First));
             await bed.RunAsync("bed", "boot", First);

@@ -7,7 +7,7 @@ namespace PgCluster.Bench.Networks;
 /// <summary>What New-PgCluster installs, with backups, and with one more pooler on the application's host.</summary>
 internal sealed class OurCluster(Bed bed) : IContender, IAsyncDisposable
 {
-    private const string ApplicationHost = "pg04";
+    public const string ApplicationHost = "pg04";
 
     public string Name => "PgCluster";
 
@@ -40,8 +40,10 @@ internal sealed class OurCluster(Bed bed) : IContender, IAsyncDisposable
         ];
     }
 
+    public Task<ClusterSummary?> FindSummaryAsync() => ClusterConnection.OrNullAsync(Client.GetClusterAsync(bed.Token));
+
     public async Task<string?> FindHealthyPrimaryAsync() =>
-        await ClusterConnection.OrNullAsync(Client.GetClusterAsync(bed.Token)) is { NodesRunning: 3, LockHolder: null } cluster
+        await FindSummaryAsync() is { NodesRunning: 3, SynchronousStandbys.Count: 2, LockHolder: null } cluster
         && cluster.FailoverTime < NewClusterDefaults.Leader.Ttl
         && (await Client.PrepareAsync(new FailoverRequest(), bed.Token)).Plan.Refusal is null
             ? cluster.Primary

@@ -1,9 +1,10 @@
 using PgCluster.Bench;
 using PgCluster.Bench.Networks;
 
-// Failovers of the installed product on a network with latency, beside Patroni; or, with --blip-minutes, its behavior on an unreliable one.
+// Failovers of the installed product on a network with latency, beside Patroni; or its behavior on an unreliable network.
 if (BenchArguments.Parse(
-    args, ("rounds", 5, 1), ("near-ms", 1, 1), ("far-ms", 30, 0), ("patroni", 1, 0), ("blip-minutes", 0, 0), ("seed", 1, 0))
+    args, ("rounds", 5, 1), ("near-ms", 1, 1), ("far-ms", 30, 0), ("patroni", 1, 0), ("blip-minutes", 0, 0), ("seed", 1, 0),
+    ("disturbances", 0, 0))
     is not { } arguments)
 {
     return 2;
@@ -24,6 +25,16 @@ if (arguments["blip-minutes"] > 0)
     var soak = await new BlipSoak(bed, ours, new(arguments["seed"])).RunAsync(TimeSpan.FromMinutes(arguments["blip-minutes"]));
     BenchOutput.Object(new { bench = "networks", machine = BenchOutput.Machine(), soak });
     return soak.Passed ? 0 : 1;
+}
+
+if (arguments["disturbances"] > 0)
+{
+    await ours.CreateAsync();
+    var disturbances = new Disturbances(bed, ours);
+    var lostCommits = await disturbances.RunAsync();
+    await disturbances.LoseLockHolderAsync();
+    BenchOutput.Object(new { bench = "networks", machine = BenchOutput.Machine(), disturbances.Results, lost_commits = lostCommits });
+    return lostCommits == 0 && disturbances.Results.TrueForAll(result => result.Failovers == result.ExpectedFailovers) ? 0 : 1;
 }
 
 List<FailoverRounds> results = [];

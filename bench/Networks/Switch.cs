@@ -82,7 +82,8 @@ internal sealed partial class Switch
     private void Forward(int from, int to, byte[] frame)
     {
         var isLocal = (from, to) is (0, ApplicationPort) or (ApplicationPort, 0);
-        if ((Volatile.Read(ref _cutPorts) & ((1 << from) | (1 << to))) != 0 || (from != 0 && to != 0 && Random.Shared.NextDouble() < Loss))
+        var isCut = !isLocal && (Volatile.Read(ref _cutPorts) & ((1 << from) | (1 << to))) != 0;
+        if (isCut || (from != 0 && to != 0 && Random.Shared.NextDouble() < Loss))
         {
             return;
         }

@@ -66,8 +66,8 @@ internal static class PlaygroundFiles
         PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Pooler pooler, ClusterConfig config, string version = "") => Lines([
         "; Generated from pgbouncer.ini.template. Edit the template, not pgbouncer.ini.",
         "[databases]",
-        $"{AppDatabase} = host={{{{.Host}}}} port={{{{.Port}}}} dbname={{{{.Database}}}}",
-        "postgres = host={{.Host}} port={{.Port}} dbname=postgres",
+        $"{AppDatabase} = host={{{{.Host}}}} port={{{{.Port}}}} dbname={{{{.Database}}}}" + NewClusterDefaults.ConnectQuery(config),
+        "postgres = host={{.Host}} port={{.Port}} dbname=postgres" + NewClusterDefaults.ConnectQuery(config),
         "",
         "[pgbouncer]",
         $"listen_addr = {pooler.Host}",

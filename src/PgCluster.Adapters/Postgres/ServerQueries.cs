@@ -11,14 +11,6 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>Runs the statements of operations on the local server.</summary>
 internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServerQueries
 {
-    // A standby that reconnects receives the current segment again from its start, and synchronous commits wait for that. With an archive,
-    // the shutdown switches the segment anyway.
-    private const string ShouldSwitchWal = """
-        SELECT CASE WHEN pg_is_in_recovery() OR current_setting('archive_mode') <> 'off' THEN false
-          ELSE has_function_privilege('pg_switch_wal()', 'EXECUTE')
-            AND (pg_walfile_name_offset(pg_current_wal_lsn())).file_offset > 2 * 1024 * 1024 END
-        """;
-
     // pg_basebackup opens its second connection after the backup has begun, under the same name.
     private const string BackupWalSenders = """
         SELECT string_agg(w.pid::text, ' ') FROM pg_stat_replication w
@@ -37,12 +29,7 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
     public async Task CheckpointAsync(CancellationToken cancellationToken)
     {
         await db.RunAsync("CHECKPOINT", cancellationToken, Timeout.InfiniteTimeSpan);
-
-        // PostgreSQL checks the privilege on a function even in a branch that is not taken, so this needs two statements.
-        if (await db.RunAsync(ShouldSwitchWal, cancellationToken, Timeout.InfiniteTimeSpan) == "True")
-        {
-            await db.RunAsync("SELECT pg_switch_wal()::text", cancellationToken, Timeout.InfiniteTimeSpan);
-        }
+        await SegmentPreparation.RunAsync(server, db, cancellationToken);
     }
 
     public async Task TerminateWalSendersAsync(IReadOnlyList<string> standbys, CancellationToken cancellationToken)

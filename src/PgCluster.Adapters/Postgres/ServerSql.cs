@@ -34,12 +34,12 @@ internal sealed class ServerSql(ServerInstance server, PostmasterTracker? tracke
         }
     }
 
-    /// <summary>Null when the server is down or does not answer.</summary>
+    /// <summary>Null when the server is down or does not answer, or the statement fails.</summary>
     internal async Task<string?> AskIfRunningAsync(string sql, CancellationToken cancellationToken)
     {
         try
         {
-            return tracker?.Find() is null ? null : await _sql.ScalarAsync(sql, server.Options.ConnectTimeout, cancellationToken);
+            return tracker is not null && tracker.Find() is null ? null : await _sql.ScalarAsync(sql, server.Options.ConnectTimeout, cancellationToken);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

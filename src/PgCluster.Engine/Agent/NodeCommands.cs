@@ -49,7 +49,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     {
         using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         var probe = _node.Server.ProbeAsync(cancellationToken);
-        await Task.WhenAll(VerifyAsync(operation, cancellationToken), probe);
+        var successor = _node.ReportOfAsync(target, cancellationToken);
+        await Task.WhenAll(VerifyAsync(operation, cancellationToken), probe, successor);
         var status = await probe;
         if (status is not { Role: NodeRole.Primary, State: NodeState.Running })
         {
@@ -64,9 +65,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             throw new PgClusterException(Reason.NoEligibleCandidate, $"{target} is no longer streaming from {Name}") { Target = target };
         }
 
-        var successor = status.Archive is null ? null : await _node.ReportOfAsync(target, cancellationToken);
         var mode = ArchiveRule.StopFor(
-            status, successor?.Postgres, status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)));
+            status, (await successor)?.Postgres, status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)));
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 

@@ -77,6 +77,14 @@ internal static class NewClusterDefaults
         ];
     }
 
+    /// <summary>
+    /// The end of each database entry in pgbouncer.ini. Without it, the sessions of a lost pooler host keep their locks for 15 minutes or
+    /// more. In postgresql.conf, the timeout would also disconnect a direct client that stops reading, such as pg_dump in a pipe.
+    /// </summary>
+    public static string ConnectQuery(ClusterConfig config) =>
+        Invariant($" connect_query='SET tcp_user_timeout={config.Leader.Ttl.TotalMilliseconds:0};")
+        + Invariant($" SET tcp_keepalives_idle={KeepaliveIdle(config)}; SET tcp_keepalives_interval=1'");
+
     /// <summary>The lines of pgbouncer.ini that depend on neither the host nor the version of PgBouncer.</summary>
     public static string[] PgBouncer(ClusterConfig config) =>
     [
@@ -89,7 +97,7 @@ internal static class NewClusterDefaults
         "server_login_retry = 0.1",
         Invariant($"tcp_user_timeout = {0.75 * config.Leader.Ttl.TotalMilliseconds:0}"),
         "tcp_keepalive = 1",
-        Invariant($"tcp_keepidle = {Math.Max(1, (long)config.Leader.Ttl.TotalSeconds / 2)}"),
+        Invariant($"tcp_keepidle = {KeepaliveIdle(config)}"),
         "tcp_keepintvl = 1",
         "tcp_keepcnt = 3",
         "; Must be longer than any pause (failover.pause_expiry).",
@@ -99,4 +107,6 @@ internal static class NewClusterDefaults
         "log_disconnections = 0",
         "log_stats = 0",
     ];
+
+    private static long KeepaliveIdle(ClusterConfig config) => Math.Max(1, (long)config.Leader.Ttl.TotalSeconds / 2);
 }

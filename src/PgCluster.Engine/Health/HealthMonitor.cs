@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Ports;
@@ -22,6 +21,7 @@ internal sealed class HealthMonitor(
     private readonly Dictionary<string, NodeHealthTracker> _nodes = config.Nodes.ToDictionary(
         n => n.Name, n => new NodeHealthTracker(n.Name, time), StringComparer.Ordinal);
     private readonly KeptLease _lease = new(store, config.Health.ObserverTimeout);
+    private readonly Episode _trouble = new(time);
     private long _writtenAt;
     private volatile bool _written;
 
@@ -112,16 +112,14 @@ internal sealed class HealthMonitor(
             Interlocked.Exchange(ref _writtenAt, time.GetTimestamp());
             _written = true;
         }
-        catch (PgClusterException e)
+        catch (Exception e) when (e is PgClusterException || (e is OperationCanceledException && budget.IsOver))
         {
-            HealthLog.WriteFailed(logger, observer, e.Message);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            HealthLog.WriteFailed(
-                logger, observer,
-                string.Create(
-                    CultureInfo.InvariantCulture, $"no response within {config.Etcd.Timeout.TotalSeconds:0.###} s (etcd.timeout)"));
+            if (_trouble.IsNews())
+            {
+                var timeout = DurationText.Format(config.Etcd.Timeout);
+                var error = e is PgClusterException ? e.Message : $"no response within {timeout} (etcd.timeout)";
+                HealthLog.WriteFailed(logger, observer, error);
+            }
         }
     }
 

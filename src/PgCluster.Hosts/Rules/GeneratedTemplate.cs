@@ -17,6 +17,10 @@ internal static class GeneratedTemplate
     public static HashSet<string> Settings(string text) =>
         [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => line is [not (';' or '#'), ..])];
 
+    /// <summary>The settings without those that the templates of version 0.2.0 lack.</summary>
     private static HashSet<string> Comparable(string text, ClusterConfig config) =>
-        [.. Settings(text).Where(line => line != ProductionTemplate.ClientCa(config))];
+    [
+        .. Settings(text.Replace(NewClusterDefaults.ConnectQuery(config), "", StringComparison.Ordinal))
+            .Where(line => line != ProductionTemplate.ClientCa(config)),
+    ];
 }

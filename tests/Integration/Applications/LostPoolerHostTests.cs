@@ -57,8 +57,31 @@ public sealed class LostPoolerHostTests
                     + $"{string.Join("; ", writers.Errors.Distinct())}");
         }
 
+        await AssertLostPoolerReleasesLocksAsync(cluster, primary);
+
         async Task<DriverWriters> StartAsync(ClientDriver driver, params string[] poolers) => new(
             driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, poolers, Token)).Text, null);
+    }
+
+    /// <summary>One session is idle at the power cut. The other sends no keepalives, because its response is unacknowledged.</summary>
+    private static async Task AssertLostPoolerReleasesLocksAsync(HostCluster cluster, string primary)
+    {
+        var pooler = await cluster.Client.GetConnectionStringAsync(ClientDriver.Npgsql, null, "app", null, readOnly: false, ["app"], Token);
+        await using var pooled = NpgsqlDataSource.Create(pooler.Text + ";Pooling=false;Command Timeout=10");
+        await using var idle = await pooled.OpenConnectionAsync(Token);
+        await using var busy = await pooled.OpenConnectionAsync(Token);
+        await using var first = new NpgsqlCommand("BEGIN; SELECT pg_advisory_xact_lock(1)", idle);
+        await using var second = new NpgsqlCommand("BEGIN; SELECT pg_advisory_xact_lock(2), pg_sleep(3)", busy);
+        await first.ExecuteNonQueryAsync(Token);
+        var sleeping = second.ExecuteNonQueryAsync(Token);
+        await using var direct = DirectSource.Open(primary, "app", Poll.Budget);
+        await using var locks = direct.CreateCommand("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'");
+        await Poll.UntilAsync("both sessions hold their locks", async () => await locks.ExecuteScalarAsync(Token) is 2L);
+
+        await cluster.Host("app").PowerOffAsync(Token);
+
+        await Poll.UntilAsync("both locks are released", async () => await locks.ExecuteScalarAsync(Token) is 0L);
+        await Assert.ThrowsAsync<NpgsqlException>(() => sleeping);
     }
 
     private static async Task<(string Address, long At)> UntilPromotedAsync(string[] standbys)

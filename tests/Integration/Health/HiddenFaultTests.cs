@@ -83,7 +83,7 @@ public sealed class HiddenFaultTests(ClusterLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Only_the_plan_of_a_failover_connects_to_every_database()
+    public async Task Only_the_plan_of_a_failover_connects_to_a_database_with_unlogged_tables()
     {
         Assert.SkipWhen(PostgresInstance.Major < 14, "pg_stat_database.sessions came with PostgreSQL 14");
         await lab.WaitUntilSoundAsync();
@@ -91,11 +91,12 @@ public sealed class HiddenFaultTests(ClusterLab lab)
         await ExecuteAsync(primary, "CREATE DATABASE it_idle");
         try
         {
+            await ExecuteAsync(primary, "CREATE UNLOGGED TABLE fleeting ()", "it_idle");
             await lab.Cluster.GetClusterAsync(Token);
             await lab.Cluster.CheckAsync(Token);
             await PlanAsync(new());
-            await Poll.UntilAsync("the plan's session is counted", async () => await SessionsAsync() > 0);
-            Assert.Equal(1, await SessionsAsync());
+            await Poll.UntilAsync("the plan's session is counted", async () => await SessionsAsync() > 1);
+            Assert.Equal(2, await SessionsAsync());
         }
         finally
         {
@@ -182,17 +183,17 @@ public sealed class HiddenFaultTests(ClusterLab lab)
 
     private string DataOf(string node) => lab.Info.Servers.Single(s => s.Name == node).DataDirectory;
 
-    private async Task<NpgsqlConnection> ConnectAsync(string node)
+    private async Task<NpgsqlConnection> ConnectAsync(string node, string database = "postgres")
     {
         var connection = new NpgsqlConnection(
-            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false");
+            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database={database};Pooling=false");
         await connection.OpenAsync(Token);
         return connection;
     }
 
-    private async Task<object?> ExecuteAsync(string node, string sql)
+    private async Task<object?> ExecuteAsync(string node, string sql, string database = "postgres")
     {
-        await using var connection = await ConnectAsync(node);
+        await using var connection = await ConnectAsync(node, database);
         await using var command = new NpgsqlCommand(sql, connection);
         return await command.ExecuteScalarAsync(Token);
     }

@@ -119,7 +119,7 @@ public sealed class PostgresLab : IAsyncDisposable
             Host = options.Host,
             Port = options.Port,
             Username = "postgres",
-            Database = "postgres",
+            Database = options.Database,
             ApplicationName = application,
             Pooling = false,
         }.ConnectionString);

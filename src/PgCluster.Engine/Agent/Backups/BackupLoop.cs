@@ -46,6 +46,10 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
                 _logged = null;
             }
         }
+        catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum)
+        {
+            node.LogFailure(e);
+        }
 #pragma warning disable CA1031 // This loop must survive any error, or no backup would be taken again.
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
 #pragma warning restore CA1031

@@ -13,7 +13,8 @@ internal sealed class LeaderFitness(NodeContext node)
 
     private long? _servingSince;
     private int _postmaster;
-    private long? _silentSince;
+    private long? _servedAt;
+    private (long Since, TimeSpan Before)? _silence;
     private WalPosition? _standbyPosition;
 
     // How often this node has stepped aside since it was last a healthy primary or a standby of another leader.
@@ -32,7 +33,8 @@ internal sealed class LeaderFitness(NodeContext node)
         // No round gets here while an operation has the server stopped, so only the process id shows that it was restarted.
         (_servingSince, _postmaster) = (server.PostmasterPid == _postmaster ? _servingSince : null, server.PostmasterPid);
         _servingSince = serves ? _servingSince ?? node.Time.GetTimestamp() : null;
-        _silentSince = deadline is not null ? _silentSince ?? node.Time.GetTimestamp() : null;
+        _silence = deadline is not null ? _silence ?? (node.Time.GetTimestamp(), SilenceBeforeProbeFailed(server)) : null;
+        _servedAt = serves ? node.Time.GetTimestamp() : null;
         _stepAsides = (serves && healthy == true) || (server.Role == NodeRole.Standby && !node.Lease.IsHeld) ? 0 : _stepAsides;
         var isUnreachable = _servingSince is { } serving && _stepAsides == 0
             && StepDownRule.IsUnreachable(healthy, node.Time.GetElapsedTime(serving), node.Config.Health);
@@ -55,6 +57,11 @@ internal sealed class LeaderFitness(NodeContext node)
     /// <summary>Doubles the next deadline, so that a long recovery can still finish if no standby is elected.</summary>
     public void SteppedAside() => _stepAsides++;
 
+    /// <summary>The time that the first failed probe has waited. It is limited, because the agent itself may have been frozen.</summary>
+    private TimeSpan SilenceBeforeProbeFailed(PostgresStatus server) => server.State == NodeState.Unknown && _servedAt is { } served
+        ? TimeSpan.FromTicks(Math.Min(node.Time.GetElapsedTime(served).Ticks, node.Config.Postgres.ConnectTimeout.Ticks))
+        : TimeSpan.Zero;
+
     private string? Overdue(PostgresStatus server, TimeSpan deadline, NodeReport[] others)
     {
         // A server whose WAL still reaches the standbys is busy, not hung, unless only its old sessions write that WAL.
@@ -62,12 +69,12 @@ internal sealed class LeaderFitness(NodeContext node)
             .Max(WalPosition.Order);
         if (server.SessionFault is null && _standbyPosition is not null && standbyPosition?.IsAheadOf(_standbyPosition) == true)
         {
-            _silentSince = node.Time.GetTimestamp();
+            _silence = (node.Time.GetTimestamp(), TimeSpan.Zero);
         }
 
         _standbyPosition = standbyPosition;
         deadline *= 1 << Math.Min(_stepAsides, MaxDoublings);
-        return node.Time.GetElapsedTime(_silentSince!.Value) > deadline
+        return node.Time.GetElapsedTime(_silence!.Value.Since) + _silence.Value.Before > deadline
             ? $"PostgreSQL has been unable to serve clients for {DurationText.Format(deadline)}: {server.Evidence}"
             : null;
     }

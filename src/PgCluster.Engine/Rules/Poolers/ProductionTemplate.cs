@@ -67,8 +67,10 @@ internal static class ProductionTemplate
     [
         Heading,
         "[databases]",
-        DatabaseKey(config.Postgres.Database) + " = host={{.Host}} port={{.Port}} dbname={{.Database}}",
-        .. If(followsServer, "* = host={{.Host}} port={{.Port}}"),
+        "; With connect_query, PostgreSQL terminates the sessions of this pooler if its host is lost.",
+        DatabaseKey(config.Postgres.Database) + " = host={{.Host}} port={{.Port}} dbname={{.Database}}"
+            + NewClusterDefaults.ConnectQuery(config),
+        .. If(followsServer, "* = host={{.Host}} port={{.Port}}" + NewClusterDefaults.ConnectQuery(config)),
         "",
         "[pgbouncer]",
         $"listen_addr = {(IPAddress.TryParse(pooler.Host, out var address) && IPAddress.IsLoopback(address) ? pooler.Host : "*")}",

@@ -9,6 +9,7 @@ internal sealed partial class LeasedKey(
     IClusterStore store, string key, TimeSpan timeToLive, TimeSpan retry, TimeProvider time, ILogger logger)
 {
     private readonly KeptLease _kept = new(store, timeToLive);
+    private readonly Episode _trouble = new(time);
     private TaskCompletionSource _changed = new();
 
     /// <summary>True while the lease is alive: the store answers.</summary>
@@ -48,7 +49,11 @@ internal sealed partial class LeasedKey(
                 }
                 catch (PgClusterException e)
                 {
-                    LogFailed(key, e.Message);
+                    if (_trouble.IsNews())
+                    {
+                        LogFailed(key, e.Message);
+                    }
+
                     await changed.Task.WaitAsync(retry, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
 
