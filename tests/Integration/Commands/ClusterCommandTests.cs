@@ -31,6 +31,16 @@ public sealed class ClusterCommandTests(ClusterLab lab) : IDisposable
     }
 
     [Fact]
+    public async Task A_connection_string_can_be_limited_to_one_pooler()
+    {
+        var pooler = lab.Config.Poolers[^1];
+
+        var text = (await RunAsync("poolers", "connection-string", "--pooler", pooler.Name)).Expect(0).Output;
+
+        Assert.StartsWith(FormattableString.Invariant($"postgresql://{pooler.Host}:{pooler.Port}/"), text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_report_is_written_once_and_overwritten_only_with_force()
     {
         var file = Path.Combine(_folder, "report.html");
