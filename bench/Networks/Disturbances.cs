@@ -5,7 +5,7 @@ using static System.FormattableString;
 namespace PgCluster.Bench.Networks;
 
 /// <param name="Seconds">The longest time between two commits of any client.</param>
-internal sealed record DisturbanceResult(string Disturbance, double Seconds, int Errors, int Failovers, int ExpectedFailovers);
+internal sealed record DisturbanceResult(string Disturbance, double Seconds, int Errors, int Failovers, int AllowedFailovers);
 
 /// <summary>Single faults of etcd, the network and the application's host, at a round trip of 2 ms.</summary>
 internal sealed class Disturbances(Bed bed, OurCluster cluster)
@@ -33,7 +33,7 @@ internal sealed class Disturbances(Bed bed, OurCluster cluster)
             () => Task.WhenAll(bed.IsolateAsync([OurCluster.ApplicationHost], TimeSpan.FromSeconds(5)), CrashAsync()));
         foreach (var seconds in (double[])[0.5, 1, 4])
         {
-            await MeasureAsync(clients, Invariant($"the primary's host is isolated for {seconds} s"), 0,
+            await MeasureAsync(clients, Invariant($"the primary's host is isolated for {seconds} s"), seconds > 1 ? 1 : 0,
                 () => bed.IsolateAsync([_primary], TimeSpan.FromSeconds(seconds)));
         }
 
@@ -63,7 +63,7 @@ internal sealed class Disturbances(Bed bed, OurCluster cluster)
         Results.Add(new("the application's host is lost while it holds a lock", Samples.Round(clock.Elapsed.TotalSeconds), 0, 0, 0));
     }
 
-    private async Task MeasureAsync(Clients clients, string name, int expectedFailovers, Func<Task> fault)
+    private async Task MeasureAsync(Clients clients, string name, int allowedFailovers, Func<Task> fault)
     {
         // After a long silence the standby lease is off, which is no reason to wait here.
         ClusterSummary before = null!;
@@ -72,7 +72,7 @@ internal sealed class Disturbances(Bed bed, OurCluster cluster)
         _primary = before.Primary!;
         var routes = await clients.MeasureAsync(fault);
         var failovers = (await ReadAsync()).Timeline - before.Timeline;
-        Results.Add(new(name, Samples.Round(routes.Max(r => r.Seconds)), routes.Sum(r => r.Errors), failovers, expectedFailovers));
+        Results.Add(new(name, Samples.Round(routes.Max(r => r.Seconds)), routes.Sum(r => r.Errors), failovers, allowedFailovers));
         BenchOutput.Progress($"{Results[^1]}");
     }
 

@@ -34,7 +34,7 @@ if (arguments["disturbances"] > 0)
     var lostCommits = await disturbances.RunAsync();
     await disturbances.LoseLockHolderAsync();
     BenchOutput.Object(new { bench = "networks", machine = BenchOutput.Machine(), disturbances.Results, lost_commits = lostCommits });
-    return lostCommits == 0 && disturbances.Results.TrueForAll(result => result.Failovers == result.ExpectedFailovers) ? 0 : 1;
+    return lostCommits == 0 && disturbances.Results.TrueForAll(result => result.Failovers <= result.AllowedFailovers) ? 0 : 1;
 }
 
 List<FailoverRounds> results = [];

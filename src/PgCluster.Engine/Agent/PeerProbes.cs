@@ -37,19 +37,43 @@ internal static class PeerProbes
     }
 
     /// <summary>False only if a node's host has certainly not responded within the timeout.</summary>
+    /// <param name="attempts">Connection attempts, spread over the timeout. TCP repeats a lost one only after a second.</param>
     public static async Task<bool> HostAnswersAsync(
-        this NodeContext node, string name, TimeSpan timeout, CancellationToken cancellationToken)
+        this NodeContext node, string name, TimeSpan timeout, CancellationToken cancellationToken, int attempts = 1)
     {
         var began = node.Time.GetTimestamp();
         using var limit = new TimeLimit(timeout, node.Time, cancellationToken);
+        using var unanswered = CancellationTokenSource.CreateLinkedTokenSource(limit.Token);
+        var pending = Enumerable.Range(0, attempts).Select(number => ConnectAsync(timeout * number / attempts, unanswered.Token)).ToList();
         try
         {
-            return await node.Peers.HostAnswersAsync(name, limit.Token);
+            while (pending.Count > 0)
+            {
+                var ended = await Task.WhenAny(pending);
+                if (await ended)
+                {
+                    return true;
+                }
+
+                pending.Remove(ended);
+            }
+
+            return false;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             // If the timer was late, this process was stalled and may have missed the response.
             return node.Time.GetElapsedTime(began) > timeout * 1.5;
+        }
+        finally
+        {
+            await unanswered.CancelAsync();
+        }
+
+        async Task<bool> ConnectAsync(TimeSpan delay, CancellationToken token)
+        {
+            await Task.Delay(delay, node.Time, token);
+            return await node.Peers.HostAnswersAsync(name, token);
         }
     }
 }

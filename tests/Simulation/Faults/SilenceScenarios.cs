@@ -10,6 +10,7 @@ internal static class SilenceScenarios
     [
         Of("blips-and-freezes-cause-one-failover-at-most", BlipAsync),
         Of("short-silence-lengthens-the-standby-lease", LengthenAsync),
+        Of("isolation-that-ends-within-the-lease-causes-no-failover", IsolateBrieflyAsync),
         Of("lengthened-lease-is-revoked-safely", IsolateWithLongerLeaseAsync),
         Of("no-standby-lease-while-a-standby-is-down", LoseStandbyAsync),
         Of("restarted-agents-are-no-silence", RestartStandbysAsync),
@@ -45,6 +46,13 @@ internal static class SilenceScenarios
         await ExpectAsync(scene, FailoverTime.Lengthened);
         await FreezeAsync(scene, Seconds(2));
     });
+
+    /// <summary>The frozen agent stands for TCP's backoff, which delays the next renewal after the network has returned.</summary>
+    private static Task IsolateBrieflyAsync(Scene scene) => scene.SparingPrimaryAsync(() => scene.WhileAsync("agent-frozen", async () =>
+    {
+        await scene.WhileAsync("isolated", async () => await scene.World.Outside.After(Seconds(1)));
+        await scene.World.Outside.After(Seconds(1));
+    }));
 
     private static async Task IsolateWithLongerLeaseAsync(Scene scene)
     {

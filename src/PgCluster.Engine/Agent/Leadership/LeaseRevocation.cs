@@ -12,6 +12,8 @@ internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant
 {
     private const string Why = "the standbys revoked the standby lease";
 
+    private const int AttemptsPerProbe = 4;
+
     // How often an agent that has no grant checks for one.
     private static readonly TimeSpan IdleInterval = TimeSpan.FromMilliseconds(500);
 
@@ -43,7 +45,7 @@ internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant
         for (var waited = timing.LateAfter; waited < timing.Patience && grant.Latest == last; waited += timing.LateAfter)
         {
             var due = node.Time.GetElapsedTime(last.At) + timing.LateAfter;
-            if (!await node.HostAnswersAsync(last.Leader, timing.LateAfter, cancellationToken))
+            if (!await node.HostAnswersAsync(last.Leader, timing.LateAfter, cancellationToken, AttemptsPerProbe))
             {
                 break;
             }
