@@ -39,7 +39,9 @@ internal sealed class ServerSql(ServerInstance server, PostmasterTracker? tracke
     {
         try
         {
-            return tracker is not null && tracker.Find() is null ? null : await _sql.ScalarAsync(sql, server.Options.ConnectTimeout, cancellationToken);
+            return tracker is not null && tracker.Find() is null
+                ? null
+                : await _sql.ScalarAsync(sql, server.Options.ConnectTimeout, cancellationToken);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

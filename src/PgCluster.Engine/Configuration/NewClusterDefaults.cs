@@ -74,6 +74,11 @@ internal static class NewClusterDefaults
             // With the default of 5 s, a standby may reconnect that long after its primary restarts, while commits wait for it.
             "wal_retrieve_retry_interval = 200ms",
             "password_encryption = 'scram-sha-256'",
+
+            // With the system's defaults, the idle session of a lost client host keeps its locks for two hours.
+            "tcp_keepalives_idle = 30",
+            "tcp_keepalives_interval = 5",
+            "tcp_keepalives_count = 6",
         ];
     }
 

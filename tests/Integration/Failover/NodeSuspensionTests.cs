@@ -1,7 +1,9 @@
 using System.Globalization;
 using System.Net;
 using Npgsql;
+using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
@@ -135,6 +137,28 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         await lab.WaitForListAsync(primary, "one standby is named", l => l.Count == 1);
 
         await SuspendAsync(new NodeSuspensionRequest { Node = node, Length = TimeSpan.FromSeconds(10), Why = "short", Actor = "it@here" });
+
+        await Poll.UntilAsync("it is over", async () => (await lab.Cluster.GetClusterAsync(Token)).SuspendedNodes.Count == 0);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_node_can_be_suspended_while_a_pooler_host_is_silent()
+    {
+        await lab.WaitUntilSoundAsync();
+        var primary = await lab.PrimaryAsync();
+        var (node, proxy) = (lab.Config.Nodes.Last(n => n.Name != primary).Name, lab.Process("proxy-app"));
+        proxy.Signal(UnixSignal.Stop);
+        try
+        {
+            await SuspendAsync(new NodeSuspensionRequest { Node = node, Length = TimeSpan.FromSeconds(20), Why = "lost", Actor = "it" });
+
+            Assert.Contains(node, await NodeSuspensions.ReadAsync(lab.Store, Token));
+        }
+        finally
+        {
+            proxy.Signal(UnixSignal.Continue);
+        }
 
         await Poll.UntilAsync("it is over", async () => (await lab.Cluster.GetClusterAsync(Token)).SuspendedNodes.Count == 0);
     }

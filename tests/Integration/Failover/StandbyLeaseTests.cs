@@ -35,6 +35,9 @@ public sealed class StandbyLeaseTests(StandbyLeaseLab lab) : IClassFixture<Stand
         await Poll.UntilAsync("the check reports the false alarm", async () => (await lab.Cluster.CheckAsync(Token)).Any(check =>
             check is { Name: "FailoverTime", Status: CheckStatus.Warning } && check.Evidence.Contains(primary, StringComparison.Ordinal)));
         Assert.Equal(lab.Config.Leader.Ttl, (await lab.Cluster.GetClusterAsync(Token)).FailoverTime);
+        Assert.Contains(
+            $"etcdctl --endpoints '{lab.Config.Etcd.Endpoints[0]}",
+            (await lab.Cluster.CheckAsync(Token)).Single(check => check.Name == "FailoverTime").Remedy, StringComparison.Ordinal);
         using var http = new HttpClient();
         Assert.Matches(
             FormattableString.Invariant($"pgcluster_failover_time_seconds.*cause=\"false_alarm\".* {lab.Config.Leader.Ttl.TotalSeconds}\n"),

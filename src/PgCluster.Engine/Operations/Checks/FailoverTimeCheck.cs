@@ -15,8 +15,18 @@ internal static class FailoverTimeCheck
             yield return time.Cause is FailoverTime.FalseAlarm or FailoverTime.Silences
                 ? new("FailoverTime", CheckStatus.Warning, evidence,
                     "find out why the network or the host was silent; when that is fixed, "
-                    + $"run etcdctl del {config.Etcd.Namespace}{StoreKeys.Silences}")
+                    + $"run {Etcdctl(config.Etcd)} del {config.Etcd.Namespace}{StoreKeys.Silences}")
                 : new("FailoverTime", CheckStatus.Passed, evidence);
         }
+    }
+
+    private static string Etcdctl(EtcdConfig etcd)
+    {
+        (string Flag, string Value)[] options =
+        [
+            ("endpoints", string.Join(',', etcd.Endpoints)), ("cacert", etcd.CaFile), ("cert", etcd.CertFile), ("key", etcd.KeyFile),
+            ("user", etcd.User),
+        ];
+        return string.Join(' ', options.Where(o => o.Value.Length > 0).Select(o => $"--{o.Flag} '{o.Value}'").Prepend("etcdctl"));
     }
 }

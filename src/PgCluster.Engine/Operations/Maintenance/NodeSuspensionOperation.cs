@@ -41,10 +41,13 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         }
 
         var node = request.Node;
+
+        // The step observes the cluster again, and a host that is down uses up failover.health_check_timeout.
+        var suspendTimeout = Options.HealthCheckTimeout + Config.Etcd.Timeout;
         LockStep();
         Step("suspend",
             $"take {node} out of service{(request.Length is { } length ? $" for {length:c}" : "")} (no promotion, no reads)",
-            [node], Options.HealthCheckTimeout, Guarded(SuspendAsync), undo: ("return the node to service", PutBackAsync));
+            [node], suspendTimeout, Guarded(SuspendAsync), undo: ("return the node to service", PutBackAsync));
         if (Plan.To is not null)
         {
             var budget = Options.LockTimeout + PlannedPause.StepTimeout(Options) + Options.MigrateTimeout + (Options.FollowTimeout * 2)

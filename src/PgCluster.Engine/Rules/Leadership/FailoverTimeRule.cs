@@ -24,7 +24,8 @@ internal static class FailoverTimeRule
         {
             return WithoutLease(
                 config, FailoverTime.FalseAlarm,
-                Invariant($"{Describe(alarm)} and was replaced needlessly, so the standby lease is off until {alarm.At + Caution:u}"));
+                $"{Describe(alarm)} and was replaced needlessly, "
+                + Invariant($"so the standby lease is off at least until {alarm.At + Caution:u}"));
         }
 
         // A renewal is late at half of the lease.
