@@ -169,7 +169,7 @@ internal sealed class Site(PlaygroundInfo playground) : IAsyncDisposable
     private async Task<string> QueryAsync(string uri, string sql, CancellationToken cancellationToken) =>
         (await RunAsync(Binary("psql"), ["-XAt", "-c", sql, uri], cancellationToken)).Trim();
 
-    private static async Task<OperationReport> SucceedAsync(IOperation operation, CancellationToken cancellationToken) =>
+    private static async Task<OperationReport> SucceedAsync(PlannedRestore operation, CancellationToken cancellationToken) =>
         await operation.RunAsync(null, cancellationToken) is var report && report.Outcome == OperationOutcome.Succeeded
             ? report
             : throw new InvalidOperationException($"the {report.Kind} failed: {report.Error}");
