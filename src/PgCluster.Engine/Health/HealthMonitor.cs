@@ -112,7 +112,7 @@ internal sealed class HealthMonitor(
             Interlocked.Exchange(ref _writtenAt, time.GetTimestamp());
             _written = true;
         }
-        catch (Exception e) when (e is PgClusterException || (e is OperationCanceledException && budget.IsOver))
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             if (_trouble.IsNews())
             {

@@ -82,6 +82,9 @@ public sealed class LostPoolerHostTests
 
         await Poll.UntilAsync("both locks are released", async () => await locks.ExecuteScalarAsync(Token) is 0L);
         await Assert.ThrowsAsync<NpgsqlException>(() => sleeping);
+
+        // Npgsql must see the broken connection, or it would try a rollback when the connection is closed.
+        await Assert.ThrowsAsync<NpgsqlException>(() => first.ExecuteNonQueryAsync(Token));
     }
 
     private static async Task<(string Address, long At)> UntilPromotedAsync(string[] standbys)
