@@ -30,6 +30,13 @@ public sealed class LostPoolerHostTests
         await cluster.StartAsync(Token);
         var (roles, amiss, _) = await cluster.WaitUntilSoundAsync(TimeSpan.FromSeconds(150), Token);
         Assert.True(roles?.Primary == "pg01", $"{roles} {amiss}");
+
+        await AssertLostPoolerReleasesLocksAsync(cluster, await LosePrimaryUnderWritersAsync(cluster));
+    }
+
+    /// <summary>Returns the address of the new primary.</summary>
+    private static async Task<string> LosePrimaryUnderWritersAsync(HostCluster cluster)
+    {
         var first = cluster.Host("pg01");
         await using (var source = DirectSource.Open(first.Address, "app", Poll.Budget))
         {
@@ -57,7 +64,7 @@ public sealed class LostPoolerHostTests
                     + $"{string.Join("; ", writers.Errors.Distinct())}");
         }
 
-        await AssertLostPoolerReleasesLocksAsync(cluster, primary);
+        return primary;
 
         async Task<DriverWriters> StartAsync(ClientDriver driver, params string[] poolers) => new(
             driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, poolers, Token)).Text, null);
@@ -78,7 +85,7 @@ public sealed class LostPoolerHostTests
         await using var locks = direct.CreateCommand("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'");
         await Poll.UntilAsync("both sessions hold their locks", async () => await locks.ExecuteScalarAsync(Token) is 2L);
 
-        await cluster.Host("app").PowerOffAsync(Token);
+        await cluster.Application.PowerOffAsync(Token);
 
         await Poll.UntilAsync("both locks are released", async () => await locks.ExecuteScalarAsync(Token) is 0L);
         await Assert.ThrowsAsync<NpgsqlException>(() => sleeping);

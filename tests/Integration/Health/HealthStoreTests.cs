@@ -56,10 +56,11 @@ public sealed class HealthStoreTests
         await Poll.UntilAsync("the vote is seen", () => watcher.Watch.Now().Voters is ["P1"]);
 
         etcd.Members[0].Freeze();
-        await Poll.UntilAsync("two writes were given up", () => observer.Failures.Count >= 2);
+        await Poll.UntilAsync("a write has timed out", () => observer.Failures.Count > 0);
         var looked = observer.Monitor.LastProbe("G1")!.StartedAt;
         await Poll.UntilAsync("it looks at the nodes all the same", () => observer.Monitor.LastProbe("G1")!.StartedAt > looked);
         await Poll.UntilAsync("what is known is too old for a verdict", () => watcher.Watch.Now().Of("G1").State == HealthState.Unknown);
+        Assert.Single(observer.Failures);
 
         etcd.Members[0].Thaw();
         await Poll.UntilAsync("it writes again", () => observer.Monitor.SinceWritten < TimeSpan.FromSeconds(1));
