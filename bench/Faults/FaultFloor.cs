@@ -18,10 +18,11 @@ internal static class FaultFloor
         var hold = fault.Freezes ? options.Freeze : options.Hold;
         return fault.Name switch
         {
-            "node-cut" or "standbys-cut" or "node-deaf" or "node-mute" or "power-cut" or "slow-archive" => standbys?.Length ?? ttl,
+            "node-cut" or "standbys-cut" or "node-deaf" or "node-mute" or "power-cut" or "slow-archive" or "winner-lost" =>
+                standbys?.Length ?? ttl,
             "node-freeze" => standbys?.Patience ?? ttl,
             "agent-stop" => standbys?.Patience - standbys?.FreezeAfter ?? new LeaderTiming(ttl).SafetyMargin,
-            "winner-lost" or "target-lost" or "etcd-restore" => ttl,
+            "target-lost" or "etcd-restore" => ttl,
             "server-hang" => Setting("health.failover_timeout") ?? new HealthConfig().FailoverTimeout,
             "both-kill" or "election-agent" => TimeSpan.FromSeconds(options.Cluster.AgentRestartDelay),
             "pooler-kill" => TimeSpan.FromSeconds(options.RestartDelay),
