@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 
@@ -90,6 +91,7 @@ internal sealed partial class LoginFollower(
     {
         if (_reloadedAt is not { } at || time.GetElapsedTime(at) > ReloadRetry)
         {
+            await ServerLoginWait.RunAsync(console, config.Proxy.PoolerTimeout / 2, time, cancellationToken);
             await console.ReloadAsync(cancellationToken);
             _reloadedAt = time.GetTimestamp();
         }

@@ -156,6 +156,11 @@ internal sealed class PoolerFollower(
         {
             await config.WriteAsync(target, limit.Token);
             doing = "waiting for PgBouncer to respond to RELOAD";
+            if (State.Target?.Address == target.Address)
+            {
+                await ServerLoginWait.RunAsync(console, options.PoolerTimeout / 2, timeProvider, limit.Token);
+            }
+
             var complaint = await console.ReloadAsync(limit.Token);
             IReadOnlyList<PoolerDatabase> databases;
             while (true)

@@ -164,6 +164,8 @@ internal sealed class PgBouncerServer : IAsyncDisposable
         (await connection.QueryAsync(ConsoleCommands.On(command, database), CancellationToken.None)).ThrowIfError();
     }
 
+    public Task<string> ReadLogAsync() => _server.ReadOutputAsync();
+
     public Task WaitForLogAsync(string text) => ServerProcess.WaitAsync(
         $"'{text}' in PgBouncer's log", async () => (await _server.ReadOutputAsync()).Contains(text, StringComparison.Ordinal));
 

@@ -142,6 +142,29 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
             "the keeper to know", async () => (await probe.ProbeAsync(Token)) is { State: PoolerState.Active, Lease: null });
     }
 
+    [Fact]
+    public async Task A_reload_for_the_same_primary_does_not_abort_a_server_login()
+    {
+        await using var bouncer = await PgBouncerServer.StartAsync(postgres, more: "server_tls_sslmode = prefer");
+        await using var console = bouncer.Console();
+        var template = await TemplateAsync(bouncer, bouncer.Config(Databases + " connect_query='SELECT pg_sleep(1)'"));
+        await using var run = new Run(new("pool1", console, template, new(), TimeProvider.System, NullLogger<PoolerFollower>.Instance));
+        await ApplyAsync(1);
+
+        var opening = bouncer.OpenClientAsync();
+        await Poll.UntilAsync("PgBouncer logs in", async () => opening.IsCompleted || (await console.ShowServersAsync(Token)).Count > 0);
+        await ApplyAsync(2);
+
+        await using var client = await opening;
+        Assert.DoesNotContain("connect string changed", await bouncer.ReadLogAsync(), StringComparison.Ordinal);
+
+        Task ApplyAsync(int revision)
+        {
+            run.Publish($"{PostgresInstance.FirstHost}:{postgres.Port}", revision);
+            return Poll.UntilAsync("the target is applied", () => run.Follower.State.Revision == revision);
+        }
+    }
+
     private static async Task<PoolerTemplate> TemplateAsync(PgBouncerServer bouncer, string text)
     {
         await File.WriteAllTextAsync(bouncer.TemplateFile, text, Token);

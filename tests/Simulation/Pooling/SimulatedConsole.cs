@@ -51,7 +51,8 @@ internal sealed class SimulatedConsole(SimulatedProcess caller, Func<Pooler?> fi
 
     public Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
-    public Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
+    public Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<PoolerServer>>([]);
 
     public Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
