@@ -123,6 +123,9 @@ internal sealed partial class ClusterConnection
             };
     }
 
+    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: another program manages the cluster.</exception>
+    public void RequireOwnHosts() => Require(ManagerCapability.Membership, "changing the hosts");
+
     /// <summary>True once the cluster has been created or adopted.</summary>
     public async Task<bool> IsInitializedAsync(CancellationToken cancellationToken) =>
         await _store.GetAsync(StoreKeys.Cluster, cancellationToken) is not null;

@@ -24,7 +24,7 @@ public abstract class HostCmdlet : MembershipCmdlet
     }
 
     private protected HostRequest RequestFor(string[] excluded, string? folder = null) =>
-        new(folder ?? HostRequest.FolderOf(Session.ConfigFile), HostPackages.Choose(_package), Reason, Caller.Name) { Excluded = excluded };
+        new(folder ?? FindFolder(), HostPackages.Choose(_package), Reason, Caller.Name) { Excluded = excluded };
 
     /// <param name="action">The beginning of the title, which ends with the cluster.</param>
     private protected async Task RunAsync(
@@ -44,5 +44,11 @@ public abstract class HostCmdlet : MembershipCmdlet
                 return result?.Invoke() ?? report;
             },
         }.RunAsync(cancellationToken);
+    }
+
+    private string FindFolder()
+    {
+        Client.RequireOwnHosts();
+        return HostRequest.FolderOf(Session.ConfigFile);
     }
 }
