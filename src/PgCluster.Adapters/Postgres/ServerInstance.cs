@@ -24,6 +24,9 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal MaintenanceDatabase Database { get; } = new(options.Database);
 
+    /// <summary>The major version of the programs: that of the data directory by default, and null without one.</summary>
+    internal int? Major { get => field ?? PostgresBinaries.ReadMajor(Options.DataDirectory); private init; }
+
     internal TimeProvider Time => time;
 
     internal ILogger Logger => logger;
@@ -43,7 +46,7 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal FallbackConfiguration Fallback => new(Options.DataDirectory, Owner);
 
-    internal string[] ConfigArguments => PackagedServer.Arguments(PostgresBinaries.ReadMajor(Options.DataDirectory), FindConfigFile());
+    internal string[] ConfigArguments => PackagedServer.Arguments(Major, FindConfigFile());
 
     /// <summary>
     /// The gate is held while files change or a process is created, never while waiting for PostgreSQL: a stop must not queue behind a
@@ -71,8 +74,10 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
     internal Task<ControlFile> ReadControlAsync(CancellationToken cancellationToken) =>
         ControlFile.ReadAsync(Options.DataDirectory, FindBinDirectory, Time, cancellationToken);
 
-    internal string FindBinDirectory() =>
-        Options.BinDirectory.Length > 0 ? Options.BinDirectory : PostgresBinaries.Find(PostgresBinaries.ReadMajor(Options.DataDirectory));
+    internal string FindBinDirectory() => PostgresBinaries.Find(Major, Options.BinDirectory);
+
+    /// <summary>This node with the programs of another major version, for work beside its own server. It has a gate of its own.</summary>
+    internal ServerInstance WithVersion(int major) => new(Options, time, logger) { Major = major };
 
     internal string FindConfigFile() =>
         Options.ConfigFile.Length > 0 ? Options.ConfigFile : new ConfigFileLocator(Options.DataDirectory).Find();

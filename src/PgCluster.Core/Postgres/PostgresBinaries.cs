@@ -1,9 +1,10 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 
 namespace PgCluster.Core.Postgres;
 
 /// <summary>Finds PostgreSQL's programs.</summary>
-internal static class PostgresBinaries
+internal static partial class PostgresBinaries
 {
     internal static readonly (string Parent, string Prefix, string Suffix)[] Layouts =
     [
@@ -21,6 +22,19 @@ internal static class PostgresBinaries
             + $"installed; on Debian and Ubuntu, install the package "
             + $"'postgresql{(major is null ? "" : string.Create(CultureInfo.InvariantCulture, $"-{major}"))}'");
 
+    /// <summary>
+    /// Applies postgres.bin_directory. A major version in that path follows the data, so that a major upgrade changes no configuration
+    /// file: /opt/pg15/bin stands for /opt/pg18/bin if that exists.
+    /// </summary>
+    /// <inheritdoc cref="Find(int?)"/>
+    public static string Find(int? major, string configured) =>
+        configured.Length == 0 ? Find(major)
+        : major is null ? configured
+        : VersionInPath().Matches(configured).Reverse()
+            .Select(match =>
+                string.Create(CultureInfo.InvariantCulture, $"{configured[..match.Index]}{major}{configured[(match.Index + 2)..]}"))
+            .FirstOrDefault(directory => File.Exists(Path.Combine(directory, "postgres")), configured);
+
     /// <summary>Major version of a data directory; null when it has no PG_VERSION.</summary>
     public static int? ReadMajor(string dataDirectory)
     {
@@ -30,6 +44,9 @@ internal static class PostgresBinaries
             ? major
             : null;
     }
+
+    [GeneratedRegex("(?<![0-9.])[1-9][0-9](?![0-9.])")]
+    private static partial Regex VersionInPath();
 
     private static string? FindNewest(int? major, string program)
     {
