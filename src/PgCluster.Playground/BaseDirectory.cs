@@ -10,7 +10,8 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
         | UnixFileMode.GroupRead | UnixFileMode.GroupExecute | UnixFileMode.OtherRead | UnixFileMode.OtherExecute;
 
     private static readonly TimeSpan LockPoll = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan LockTimeout = TimeSpan.FromSeconds(60);
+
+    internal TimeSpan LockTimeout { get; init; } = TimeSpan.FromSeconds(60);
 
     internal string Root { get; } = Path.GetFullPath(path ?? DefaultPath());
 

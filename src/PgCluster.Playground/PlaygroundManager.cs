@@ -62,10 +62,10 @@ internal sealed class PlaygroundManager
     {
         options.Validate();
         new PlaygroundPaths(Path.Combine(_home.Root, options.Name)).Validate();
-        var programs = _findPrograms();
+        var programs = _findPrograms().With(options.Settings);
         if (options.Backup)
         {
-            PlaygroundPrograms.Require(PostgresBinaries.SearchPath(), "pgbackrest", "pgbackrest");
+            PlaygroundPrograms.Require(programs.SearchPath, "pgbackrest", "pgbackrest");
         }
 
         var launcher = _makeLauncher(options);

@@ -9,6 +9,9 @@ internal sealed record PlaygroundPrograms(string PostgresBin, string Etcd, strin
     // An ordinary user's PATH often lacks the directories of daemons.
     private static readonly string[] Extra = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
+    /// <summary>The PATH of the playground's processes, in which the agents and the servers find pgBackRest.</summary>
+    internal IReadOnlyList<string> SearchPath { get; init; } = PostgresBinaries.SearchPath();
+
     /// <exception cref="PgClusterException"><see cref="Reason.MissingProgram"/>, naming program and package.</exception>
     internal static PlaygroundPrograms Find(IReadOnlyList<string>? directories = null)
     {
@@ -27,6 +30,17 @@ internal sealed record PlaygroundPrograms(string PostgresBin, string Etcd, strin
         return new PlaygroundPrograms(
             PostgresBinaries.Find(null), Require(directories, "etcd", "etcd-server"), Require(directories, "pgbouncer", "pgbouncer"));
     }
+
+    /// <summary>Applies postgres.bin_directory, so that initdb has the version that the agents will start.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.MissingProgram"/>.</exception>
+    internal PlaygroundPrograms With(IReadOnlyDictionary<string, string> settings) =>
+        settings.GetValueOrDefault("postgres.bin_directory") is not { Length: > 0 } directory ? this
+        : Path.IsPathRooted(directory) && File.Exists(Path.Combine(directory, "initdb")) ? this with { PostgresBin = directory }
+        : throw new PgClusterException(
+            Reason.MissingProgram, $"{directory} (postgres.bin_directory) is not the absolute path of a directory that contains initdb")
+        {
+            Target = directory,
+        };
 
     /// <summary>For example 1.18.0.</summary>
     internal async Task<string> PgBouncerVersionAsync(TimeProvider time, CancellationToken cancellationToken)

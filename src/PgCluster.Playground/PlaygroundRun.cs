@@ -23,6 +23,7 @@ internal sealed class PlaygroundRun : IDisposable
         Paths = new PlaygroundPaths(Path.Combine(home.Root, state.Name));
         _environment = CleanEnvironment(Paths.Root);
         _environment[Marker] = state.Id;
+        _environment["PATH"] = programs.SearchPath.Count == 0 ? null : string.Join(Path.PathSeparator, programs.SearchPath);
     }
 
     internal PlaygroundState State { get; private set; }

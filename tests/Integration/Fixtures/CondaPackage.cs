@@ -1,14 +1,11 @@
 using System.Collections.Concurrent;
 using System.ComponentModel;
-using PgCluster.Adapters.Process;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
 /// <summary>Programs from conda-forge, installed by micromamba and kept until the tests end.</summary>
 internal static class CondaPackage
 {
-    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(10);
-
     private static readonly ConcurrentDictionary<string, Lazy<Task<(string? Binaries, string Why)>>> _installed = [];
 
     /// <summary>Returns the directory of the programs. Skips the calling test if the packages cannot be installed.</summary>
@@ -23,19 +20,19 @@ internal static class CondaPackage
         return binaries;
     }
 
+    internal static Task CreateAsync(string folder, params string[] packages) => ProgramCache.RunAsync(
+        "micromamba",
+        ["create", "--yes", "--quiet", "--always-copy", "--prefix", folder, "--override-channels", "--channel", "conda-forge",
+            .. packages]);
+
     private static async Task<(string? Binaries, string Why)> InstallAsync(string[] packages)
     {
         // Not beside the tests, which may be in a directory that the servers' user cannot read.
         var home = await ServerProcess.CreateAsync("conda");
         var folder = Path.Combine(home.DirectoryPath, "package");
-        string[] arguments =
-            ["create", "--yes", "--quiet", "--always-copy", "--prefix", folder, "--override-channels", "--channel", "conda-forge",
-                .. packages];
         try
         {
-            await ProgramRunner.RunCheckedAsync(
-                new ProgramCommand("micromamba", arguments), Reason.PlaygroundFailed, _timeout, TimeProvider.System,
-                CancellationToken.None);
+            await CreateAsync(folder, packages);
         }
         catch (Exception e) when (e is PgClusterException or Win32Exception)
         {
