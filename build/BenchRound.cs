@@ -13,6 +13,7 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
         ["Failover"] = ["--rounds", "1", "--warmup", "0"],
         ["Faults"] = ["--rounds", "1", "--fault", "postmaster-kill"],
         ["Handoff"] = ["--rounds", "3"],
+        ["MajorUpgrade"] = ["--rounds", "1", "--tables", "10", "--rows", "10", "--many-tables", "0"],
         ["Networks"] = ["--rounds", "1", "--far-ms", "0", "--patroni", "0"],
         ["Observation"] = ["--samples", "10", "--calls", "10"],
         ["Pacemaker"] = ["--rounds", "1"],

@@ -12,6 +12,8 @@ static class TestAreas
         "Install", "Hosts", "ExistingHosts", "Ageing", "HostUpgrade", "Disasters", "InterruptedHosts", "InterruptedUpdates", "Privileges",
     ];
 
+    static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades"];
+
     // The longest beginning of a file's path counts.
     static readonly Dictionary<string, string[]> Listed = new(StringComparer.Ordinal)
     {
@@ -22,6 +24,7 @@ static class TestAreas
         ["docs/how-to/certificates.md"] = ["Hosts", "ExistingHosts", "Install"],
         ["docs/tutorial/first-cluster.md"] = ["Hosts", "ExistingHosts", "Install"],
         ["docs/how-to/manual-setup.md"] = ["Hosts", "ExistingHosts", "Install"],
+        ["docs/how-to/major-upgrade.md"] = ["MajorUpgrade"],
         ["examples/"] = ["Module", "Pipelines", "Failover"],
         ["packaging/"] = ["Hosts", "ExistingHosts", "Install"],
         ["packaging/monitoring/"] = ["Pictures"],
@@ -62,6 +65,11 @@ static class TestAreas
         ["src/PgCluster.Engine/Operations/Membership/"] = ["Membership"],
         ["src/PgCluster.Engine/Operations/Moves/"] = ["Switchover", "InterruptedMoves"],
         ["src/PgCluster.Engine/Operations/Settings/"] = ["Settings", "Rollouts"],
+        ["src/PgCluster.Engine/Operations/MajorUpgrade/"] = MajorUpgrades,
+        ["src/PgCluster.Engine/Agent/MajorUpgrade/"] = MajorUpgrades,
+        ["src/PgCluster.Engine/Rules/MajorUpgrade/"] = MajorUpgrades,
+        ["src/PgCluster.Engine/State/MajorUpgrade/"] = MajorUpgrades,
+        ["src/PgCluster.Adapters/Postgres/MajorUpgrade/"] = MajorUpgrades,
         ["src/PgCluster.Engine/Pacemaker/"] = ["Pacemaker"],
         ["src/PgCluster.Engine/Patroni/"] = ["Patroni"],
         ["src/PgCluster.Engine/Pooling/"] = ["Pooling", "PgBouncer"],
@@ -116,6 +124,7 @@ static class TestAreas
         ["InterruptedHosts"] = ("InterruptedHosts", false),
         ["InterruptedUpdates"] = ("InterruptedUpdates", false),
         ["LoadContext"] = ("Module", true),
+        ["MajorUpgrade"] = ("MajorUpgrade", false),
         ["ManualSetup"] = ("Install", false),
         ["Membership"] = ("Membership", false),
         ["Module"] = ("Module", true),

@@ -41,9 +41,11 @@ public static class OperationFacts
                     return null;
                 }
 
-                // In a cluster, one fault fails several checks. In a database move, each check lists different objects.
+                // In a cluster, one fault fails several checks. In a database move or an upgrade, each lists different objects.
                 string[] names = [.. others.Select(c => c.Name).Except([first.Name])];
                 var more = plan.IsDatabaseMove ? string.Concat(others.Select(c => $"; {c.InOneLine()}"))
+                    : plan.Kind is OperationKinds.MajorUpgrade or OperationKinds.UpgradeRehearsal
+                        ? string.Concat(others.Select(c => $"\n{c.InOneLine()}"))
                     : names.Length > 0 ? $" (also: {string.Join(", ", names)})" : "";
                 return new PgClusterException(
                     first.Reason, first.InOneLine() + more) { Target = plan.To ?? plan.Node ?? plan.Cluster, Remedy = first.Remedy };

@@ -8,7 +8,7 @@ public sealed record NodeJob
     /// <summary>Identifies the job among those of its node.</summary>
     public required string Id { get; init; }
 
-    /// <summary>What the job does: start, rewind or base backup. Later versions may add kinds.</summary>
+    /// <summary>Its kind: start, rewind, base backup, restore, major upgrade or version swap. Later versions may add kinds.</summary>
     public required string Kind { get; init; }
 
     /// <summary>When the job began, by the agent's clock.</summary>

@@ -16,6 +16,10 @@ internal static class OperationKinds
     public const string Synchronous = "synchronous";
     public const string Handover = "handover";
     public const string Upgrade = "upgrade";
+    public const string MajorUpgrade = "major-upgrade";
+    public const string UpgradeRehearsal = "major-upgrade-rehearsal";
+    public const string UpgradeRollback = "major-upgrade-rollback";
+    public const string UpgradeCompletion = "major-upgrade-completion";
     public const string Suspend = "suspend";
     public const string Resume = "resume";
     public const string SuspendNode = "suspend-node";

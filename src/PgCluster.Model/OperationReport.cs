@@ -53,6 +53,9 @@ public sealed record OperationReport
     /// <summary>Seconds from pausing the first pooler to resuming the last; null when no pooler was paused.</summary>
     public double? PausedSeconds { get; init; }
 
+    /// <summary>The details of a major upgrade or its rehearsal; null for other operations.</summary>
+    public MajorUpgrade? Upgrade { get; init; }
+
     /// <summary>The longest time between two acknowledged commits, in seconds; null when it was not measured.</summary>
     public double? WriteGapSeconds { get; init; }
 

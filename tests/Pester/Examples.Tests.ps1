@@ -3,8 +3,8 @@
 BeforeDiscovery {
     . (Join-Path $PSScriptRoot 'Common.ps1')
     Import-Module (Get-PackedModule)
-    # The examples that need hosts run in the scenarios of Hosts/. Those about backups run in Backups.Tests.ps1.
-    $cases = foreach ($command in Get-Command -Module PgCluster | Where-Object Name -NotMatch '^(New|Update|Repair|Remove)-PgCluster$|Credential|Backup|Restore|LostWrite' | Sort-Object -Property Name) {
+    # The examples that need hosts run in the scenarios of Hosts/. Those about backups and major upgrades have files of their own.
+    $cases = foreach ($command in Get-Command -Module PgCluster | Where-Object Name -NotMatch '^(New|Update|Repair|Remove)-PgCluster$|Credential|Backup|Restore|LostWrite|Cluster(Version|Upgrade)' | Sort-Object -Property Name) {
         foreach ($example in (Get-Help $command.Name).Examples.Example) {
             @{ Command = $command.Name; Title = $example.Title.Trim(' ', '-'); Code = $example.Code }
         }

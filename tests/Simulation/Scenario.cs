@@ -217,7 +217,8 @@ internal sealed class Scenario
     {
         victim ??= Dice.Pick(_cluster.Nodes);
         _cluster.HasLostState |= fault.DestroysState;
-        _faults.RemoveAll(other => other.DestroysState && fault.DestroysState);
+        _faults.RemoveAll(other => fault.DestroysState ? other.DestroysState || other.ChangesVersion
+            : fault.ChangesVersion && other.DestroysState);
         Occurred.Add(fault.Name);
         _world.Trace?.Write("FAULT", $"{fault.Name} begins ({victim.Name}{(_isDrill ? ", alone" : "")})");
         var scene = new Scene(_cluster, victim, _snapshots, _isDrill, hold);

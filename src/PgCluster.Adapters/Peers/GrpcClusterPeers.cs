@@ -29,6 +29,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
 
     public IBackupAgent Backups(string name) => new GrpcBackupAgent(name, new BackupAgent.BackupAgentClient(Agent(name)));
 
+    public IUpgradeAgent Upgrades(string name) => new GrpcUpgradeAgent(name, new UpgradeAgent.UpgradeAgentClient(Agent(name)));
+
     public IPoolerAgent Pooler(string name, string keeper)
     {
         var (peer, who) = (At(keeper), $"the controller of pooler {name}");

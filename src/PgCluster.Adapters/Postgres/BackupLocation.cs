@@ -25,10 +25,13 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
     internal string Work => Named(WorkName);
 
     /// <summary>Its part of the new copy, until that is put in place.</summary>
-    internal string Copy => Path.Combine(Work, "data");
+    internal string Copy => Path.Combine(Work, IsReversed ? "old" : "data");
 
     /// <summary>What was replaced, until the new server runs.</summary>
-    internal string Old => Path.Combine(Work, "old");
+    internal string Old => Path.Combine(Work, IsReversed ? "data" : "old");
+
+    /// <summary>True to put back what was replaced.</summary>
+    internal bool IsReversed { get; init; }
 
     internal bool IsEmpty =>
         !Directory.Exists(Location) || !(Stays ? Content(Location) : Directory.EnumerateFileSystemEntries(Location)).Any();
@@ -69,17 +72,24 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
     }
 
     /// <summary>The names in a directory, without what is the file system's or a copy's own.</summary>
-    private static IEnumerable<string> Content(string directory) => new DirectoryInfo(directory).EnumerateFileSystemInfos()
+    internal static IEnumerable<string> Content(string directory) => new DirectoryInfo(directory).EnumerateFileSystemInfos()
         .Where(entry => entry.Name != LostAndFound && !entry.Name.StartsWith(Inside, StringComparison.Ordinal)
             && !(entry.Name == Wal && MountPoints.Contains(entry.FullName)))
         .Select(entry => entry.Name);
+
+    /// <summary>The names of a tablespace's directories for a major version.</summary>
+    internal IEnumerable<string> OfVersion(int? major) =>
+        IsTablespace && Directory.Exists(Location)
+            ? Content(Location).Where(name => name.StartsWith($"PG_{major}_", StringComparison.Ordinal))
+            : [];
 
     /// <summary>A path on its file system that the server does not look at.</summary>
     internal string Named(string name) => Stays ? Path.Combine(Location, Inside + name) : $"{Location}.{name}";
 
     /// <summary>The renames that take the old files away, pg_control first.</summary>
-    internal IEnumerable<Rename> Out(string old) => !Stays ? Directory.Exists(Location) ? [new Rename(Location, old)] : []
-        : Content(Location).Where(IsReplaced).OrderBy(name => name != "global")
+    /// <param name="major">The version of the old files, which the copy may not have.</param>
+    internal IEnumerable<Rename> Out(string old, int? major = null) => !Stays ? Directory.Exists(Location) ? [new Rename(Location, old)] : []
+        : Content(Location).Where(name => IsReplaced(name) || OfVersion(major).Contains(name)).OrderBy(name => name != "global")
             .Select(name => new Rename(Path.Combine(Location, name), Path.Combine(old, name)));
 
     /// <summary>The renames that bring the copy in, pg_control last.</summary>

@@ -29,8 +29,9 @@ internal sealed class DataReplacement(IReadOnlyList<BackupLocation> places, OsAc
             new BackupSwap(Data, owner).AdoptMode();
         }
 
+        var major = PostgresBinaries.ReadMajor(Data.Location);
         new BackupSwap(Data, owner)
-            .Run([.. places.SelectMany(place => place.Out(OldOf(place))), .. places.Reverse().SelectMany(place => place.In())]);
+            .Run([.. places.SelectMany(place => place.Out(OldOf(place), major)), .. places.Reverse().SelectMany(place => place.In())]);
         if (kept is null)
         {
             return null;

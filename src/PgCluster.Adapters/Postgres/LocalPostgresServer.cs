@@ -17,6 +17,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
     private readonly PostmasterProcess _process;
     private readonly ServerStatusReader _probe;
     private readonly ServerReplication _replication;
+    private readonly VersionTrials _trials;
 
     /// <summary>Touches neither the server nor its files.</summary>
     /// <param name="postmaster">A postmaster that belongs to this node even if its data directory has been renamed.</param>
@@ -66,6 +67,8 @@ internal sealed class LocalPostgresServer : IPostgresServer
         Slots = slots;
         Inspection = serverInspection;
         Archive = archive;
+        Upgrade = new ServerUpgrade(server, db, new(server, settings, restore, leftovers));
+        _trials = new VersionTrials(server, db, settings, upstreamConfig);
     }
 
     public IServerProcess Process => _process;
@@ -88,6 +91,10 @@ internal sealed class LocalPostgresServer : IPostgresServer
 
     public IWalArchive Archive { get; }
 
+    public IServerUpgrade Upgrade { get; }
+
+    public IVersionTrials VersionTrials => _trials;
+
     /// <summary>Null without a backup repository.</summary>
     public BackupPorts? Backups { get; }
 
@@ -101,6 +108,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
     public async ValueTask DisposeAsync()
     {
         _process.LetGoOfListeners();
+        await _trials.DisposeAsync();
         await _db.DisposeAsync();
         _server.Dispose();
     }

@@ -47,6 +47,42 @@ internal static class NodeFiles
         }
     }
 
+    /// <summary>Gives a new data directory the subdirectories that initdb does not create, such as those for logs or keys.</summary>
+    internal static void LinkDirectories(string from, string to, OsAccount? owner)
+    {
+        using var rights = FileSystemIdentity.Of(owner);
+        foreach (var name in BackupLocation.Content(from).Where(name => name is "pg_log" || !IsServersDirectory(name)))
+        {
+            if (new DirectoryInfo(Path.Combine(from, name)) is { Exists: true } directory)
+            {
+                Link(directory, Path.Combine(to, name));
+            }
+        }
+
+        static bool IsServersDirectory(string name) => name is "base" or "global" || name.StartsWith("pg_", StringComparison.Ordinal);
+
+        static void Link(FileSystemInfo entry, string path)
+        {
+            if (entry is DirectoryInfo { LinkTarget: null } directory)
+            {
+                PrivateDirectory.Create(path, null);
+                Array.ForEach(directory.GetFileSystemInfos(), child => Link(child, Path.Combine(path, child.Name)));
+                return;
+            }
+
+            File.Delete(path);
+            try
+            {
+                Posix.Link(entry.FullName, path);
+            }
+            catch (IOException)
+            {
+                // The kernel links only the files that the user owns or may write.
+                PrivateDirectory.CopyFile(entry.FullName, path, null);
+            }
+        }
+    }
+
     /// <summary>Puts saved files into a data directory and takes away those beside them that came from elsewhere.</summary>
     internal static void Restore(string saved, string dataDirectory, OsAccount? owner)
     {

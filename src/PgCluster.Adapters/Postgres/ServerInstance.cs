@@ -79,6 +79,23 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
     /// <summary>This node with the programs of another major version, for work beside its own server. It has a gate of its own.</summary>
     internal ServerInstance WithVersion(int major) => new(Options, time, logger) { Major = major };
 
+    /// <exception cref="PgClusterException"><see cref="Reason.MissingProgram"/>: the programs are not of <see cref="Major"/>.</exception>
+    internal async Task VerifyProgramsAsync(CancellationToken cancellationToken)
+    {
+        // postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)
+        var directory = FindBinDirectory();
+        var output = await ProgramRunner.RunCheckedAsync(
+            new(Path.Combine(directory, "postgres"), ["--version"]) { Account = Owner, WorkingDirectory = "/" }, Reason.MissingProgram,
+            TimeSpan.FromMinutes(1), Time, cancellationToken);
+        if (PostgresVersions.MajorOf(output.Split(' ').ElementAtOrDefault(2)) is var found && found != Major)
+        {
+            throw new PgClusterException(Reason.MissingProgram, $"PostgreSQL {Major} was not found; {directory} has version {found}")
+            {
+                Remedy = $"install it on {Options.NodeName}, at a path that differs from postgres.bin_directory only in the version",
+            };
+        }
+    }
+
     internal string FindConfigFile() =>
         Options.ConfigFile.Length > 0 ? Options.ConfigFile : new ConfigFileLocator(Options.DataDirectory).Find();
 
@@ -126,6 +143,19 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
             Target = Options.NodeName,
             Remedy = remedy,
         };
+
+    /// <summary>Reports an error of a file or of the driver as <see cref="Reason.PostgresUnavailable"/>.</summary>
+    internal async Task TryAsync(string failure, Func<Task> work)
+    {
+        try
+        {
+            await work();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or NpgsqlException or TimeoutException)
+        {
+            throw Unavailable(failure, e);
+        }
+    }
 
     internal static string Describe(Exception cause) =>
         cause is PostgresException postgres ? $"{postgres.SqlState} {postgres.MessageText}" : cause.Message;

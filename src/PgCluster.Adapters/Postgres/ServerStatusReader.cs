@@ -93,7 +93,12 @@ internal sealed class ServerStatusReader(
 
     private async Task<PostgresStatus> ProbeDownAsync(CancellationToken cancellationToken)
     {
-        AsyncArchiver.Stop(server.Options);
+        // A server that is shutting down does not answer either, and may be waiting for its archiver.
+        if (tracker.Find() is null || server.IsDeposed())
+        {
+            AsyncArchiver.Stop(server.Options);
+        }
+
         var status = new PostgresStatus { State = NodeState.Unknown };
         try
         {

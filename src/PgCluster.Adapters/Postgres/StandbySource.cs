@@ -101,7 +101,9 @@ internal sealed class StandbySource(
             server.Swap().TakeBack();
             server.RememberConfigFile();
             var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
-            var backup = new BaseBackup(server.Options.DataDirectory, server.Rewinding(), link, server.Tools(), server.Owner, server.Time);
+            using var next = server.WithVersion(await upstreamConfig.ReachAsync(upstream, () => link.ReadMajorAsync(cancellationToken)));
+            await next.VerifyProgramsAsync(cancellationToken);
+            var backup = new BaseBackup(server.Options.DataDirectory, server.Rewinding(), link, next.Tools(), server.Owner, server.Time);
 
             // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
             var hasOwn = (Directory.Exists(server.Options.DataDirectory) && NodeFiles.Find(server.Options.DataDirectory).Count > 0)

@@ -6,7 +6,7 @@ internal static class StartFailure
     private const string Fatal = "FATAL:";
     private const string Detail = "DETAIL:";
 
-    // The line before says what is wrong in it.
+    // The lines before say what is wrong in it.
     private const string BadFile = "configuration file";
 
     // What clients are told meanwhile.
@@ -22,10 +22,18 @@ internal static class StartFailure
         var at = Array.FindIndex(lines, line => After(line, Fatal) is { } message && !message.StartsWith(NotYet, StringComparison.Ordinal));
         return at < 0 ? null
             : at + 1 < lines.Length && After(lines[at + 1], Detail) is { } detail ? $"{After(lines[at], Fatal)}: {detail}"
-            : at > 0 && lines[at].Contains(BadFile, StringComparison.Ordinal) && After(lines[at - 1], "LOG:") is { } mistake
-                ? $"{After(lines[at], Fatal)}: {mistake}"
+            : at > 0 && lines[at].Contains(BadFile, StringComparison.Ordinal) && Mistakes(lines[..at]) is [_, ..] mistakes
+                ? $"{After(lines[at], Fatal)}: {string.Join("; ", mistakes)}"
             : After(lines[at], Fatal);
     }
+
+    /// <summary>PostgreSQL reports every parameter that it rejects before it stops.</summary>
+    private static string[] Mistakes(string[] before) =>
+    [
+        .. before.Select(line => After(line, "LOG:")).Reverse()
+            .TakeWhile((text, index) => index == 0 || text?.Contains(" parameter \"", StringComparison.Ordinal) == true)
+            .OfType<string>().Reverse(),
+    ];
 
     private static string? After(string line, string word) =>
         line.IndexOf(word, StringComparison.Ordinal) is >= 0 and var index ? line[(index + word.Length)..].Trim() : null;

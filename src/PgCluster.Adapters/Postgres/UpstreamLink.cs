@@ -128,6 +128,12 @@ internal sealed class UpstreamLink
             await PostgresConnection.ScalarAsync(connection, $"SELECT current_setting('{name}')", cancellationToken) ?? "";
     }
 
+    internal async Task<int> ReadMajorAsync(CancellationToken cancellationToken)
+    {
+        await using var connection = await OpenAsync(cancellationToken);
+        return connection.PostgreSqlVersion.Major;
+    }
+
     /// <summary>True when its data directory has a postgresql.conf, which a base backup brings along.</summary>
     internal async Task<bool> HasConfigInDataAsync(CancellationToken cancellationToken)
     {

@@ -60,6 +60,7 @@ internal static class CommandTree
             BackupCommand.Create(),
             RestoreCommand.Create(),
             RestoreCommand.CreateComplete(),
+            MajorUpgradeCommand.Create(),
             LostWritesCommand.Create(),
             AttachCommand.Create(),
             ScheduleCommand.Create(),

@@ -3,6 +3,7 @@ using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rules;
 
 namespace PgCluster.Agent.Grpc;
@@ -65,4 +66,12 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
     [LoggerMessage(
         EventId = 7105, EventName = "grpc.call.changes", Level = LogLevel.Information, Message = "Call {Method} by {Who} from {Peer}")]
     private partial void LogChange(string method, string who, string peer);
+
+    public static void RequireRightToLoseData(ClusterConfig config, ServerCallContext context)
+    {
+        if (RestoreChecks.OfCaller(config, NamesOf(context)) is { } refusal)
+        {
+            throw new PgClusterException(Reason.NotPermitted, refusal.Evidence) { Remedy = refusal.Remedy };
+        }
+    }
 }

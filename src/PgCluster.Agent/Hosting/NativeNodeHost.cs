@@ -84,6 +84,7 @@ internal sealed partial class NativeNodeHost(
             node, new FailoverMigration(cluster), loaded, Protos.V1.LeaseGrantor.BindService(new LeaseGrantorService(node.Grantor)),
             Protos.V1.OperationHost.BindService(new OperationHostService(operations)),
             Protos.V1.SettingsAgent.BindService(new SettingsAgentService(node.Settings)),
+            Protos.V1.UpgradeAgent.BindService(new UpgradeAgentService(node.Upgrades, config)),
             Protos.V1.BackupAgent.BindService(new BackupAgentService(node.Backups, config)));
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken)));
         await services.InheritAsync(cancellationToken);

@@ -5,7 +5,6 @@ using Grpc.Core;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Grpc;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
@@ -32,7 +31,7 @@ internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig confi
 
     public override async Task<BackupResponse> RemoveBackup(RemoveBackupRequest request, ServerCallContext context)
     {
-        RequireRightToLoseData(context);
+        CallerAccess.RequireRightToLoseData(config, context);
         await agent.RemoveBackupAsync(request.Labels, context.CancellationToken);
         return new();
     }
@@ -43,7 +42,7 @@ internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig confi
             ?? throw new PgClusterException(Reason.InvalidArgument, "could not parse the request for a recovery");
         if (order.IsInPlace)
         {
-            RequireRightToLoseData(context);
+            CallerAccess.RequireRightToLoseData(config, context);
         }
 
         await agent.StartRecoveryAsync(order, context.CancellationToken);
@@ -64,7 +63,7 @@ internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig confi
 
     public override async Task<BackupResponse> ReplaceCluster(ReplaceClusterRequest request, ServerCallContext context)
     {
-        RequireRightToLoseData(context);
+        CallerAccess.RequireRightToLoseData(config, context);
         return Respond(
             await agent.ReplaceClusterAsync(PeerMessages.FromWire(request.Operation), request.Id, context.CancellationToken),
             EngineJson.Default.RestoreRecord);
@@ -74,12 +73,4 @@ internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig confi
         new() { Removed = { await agent.CompleteRestoreAsync(context.CancellationToken) } };
 
     private static BackupResponse Respond<T>(T value, JsonTypeInfo<T> type) => new() { Json = JsonSerializer.Serialize(value, type) };
-
-    private void RequireRightToLoseData(ServerCallContext context)
-    {
-        if (RestoreChecks.OfCaller(config, CallerAccess.NamesOf(context)) is { } refusal)
-        {
-            throw new PgClusterException(Reason.NotPermitted, refusal.Evidence) { Remedy = refusal.Remedy };
-        }
-    }
 }

@@ -17,6 +17,9 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
     /// <summary>True when it moves or restarts the primary: a person is asked, an unattended script goes on.</summary>
     public bool IsDisruptive { get; init; }
 
+    /// <summary>True to show the warnings of a refused plan too.</summary>
+    public bool WarnsBeforeRefusal { get; init; }
+
     /// <summary>What -WhatIf returns.</summary>
     public IEnumerable<object> Preview { get => field ?? operation.Plan.Steps; init; }
 
@@ -53,14 +56,15 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
     /// <summary>True when there is something to do, and it is to be done.</summary>
     public async Task<bool> AskAsync()
     {
-        if (operation.Plan.Refusal is { } refusal)
-        {
-            throw refusal;
-        }
-
-        foreach (var check in operation.Plan.Checks.Where(c => c.Status == CheckStatus.Warning))
+        var refusal = operation.Plan.Refusal;
+        foreach (var check in operation.Plan.Checks.Where(c => c.Status == CheckStatus.Warning && (refusal is null || WarnsBeforeRefusal)))
         {
             pipeline.Warning(check.InOneLine());
+        }
+
+        if (refusal is not null)
+        {
+            throw refusal;
         }
 
         if (operation.Plan.HasNothingToDo)

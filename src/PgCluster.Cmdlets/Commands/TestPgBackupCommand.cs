@@ -8,23 +8,6 @@ namespace PgCluster.Commands;
 [OutputType(typeof(BackupTestResult), typeof(bool), typeof(PSObject))]
 public sealed class TestPgBackupCommand : ClusterCmdlet, ITestCmdlet
 {
-    private const string RunScript = """
-        param($Script, $Server)
-        $ErrorActionPreference = 'Stop'
-        $global:LASTEXITCODE = 0
-        $output = $Server | ForEach-Object { & $Script $Server }
-        if ($LASTEXITCODE) { throw "a program exited with code $LASTEXITCODE" }
-        if (@($output).Where({ $_ -is [bool] -and -not $_ }).Count) { throw 'the script block returned $false' }
-        """;
-
-    private const string RunPester = """
-        param($Path, $Server)
-        $run = Invoke-Pester -Container (New-PesterContainer -Path $Path -Data @{ Server = $Server }) -PassThru -Output None -ErrorAction Stop
-        if ($run.Result -ne 'Passed' -or -not $run.PassedCount) {
-            throw "$($run.PassedCount) of $($run.TotalCount) Pester tests passed: $($run.Failed.ExpandedPath -join ', ')"
-        }
-        """;
-
     /// <summary>The backup to restore. The default is the newest one.</summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
@@ -61,14 +44,9 @@ public sealed class TestPgBackupCommand : ClusterCmdlet, ITestCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var file = PesterPath is null ? null : await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(PesterPath));
-        if (file is not null && !Path.Exists(file))
-        {
-            throw new PgClusterException(Reason.InvalidArgument, $"the Pester file {file} does not exist") { Target = file };
-        }
-
+        var checks = await UserChecks.CreateAsync(pipeline, Session, ScriptBlock, PesterPath);
         var result = await Client.Backups.TestAsync(
-            Node, Label, ScriptBlock is null && file is null ? null : CheckAsync,
+            Node, Label, checks,
             new TextProgress(pipeline, $"Test restore of {Session.Cluster}"),
             cancellationToken);
         await Verdict!.WriteAsync(pipeline, $"Backup of {Session}", [TestVerdict.Result("Restore", result.Passed, $"{result}")], [result]);
@@ -78,22 +56,5 @@ public sealed class TestPgBackupCommand : ClusterCmdlet, ITestCmdlet
             await pipeline.WriteErrorAsync(
                 ErrorTable.ToRecord(new PgClusterException(Reason.RestoreFailed, message) { Target = result.Label }));
         }
-
-        async Task<string?> CheckAsync(RestoredServer server) =>
-            await InvokeAsync(RunScript, ScriptBlock, server) ?? await InvokeAsync(RunPester, file, server);
-
-        Task<string?> InvokeAsync(string script, object? argument, RestoredServer server) => pipeline.RunScriptAsync(Session, _ =>
-        {
-            ObjectOrigins.Mark(server, Session.Origin);
-            try
-            {
-                (argument is null ? null : System.Management.Automation.ScriptBlock.Create(script))?.Invoke(argument, server);
-                return null;
-            }
-            catch (RuntimeException e) when (e is not PipelineStoppedException)
-            {
-                return (string?)e.Message;
-            }
-        });
     }
 }

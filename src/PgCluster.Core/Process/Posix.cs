@@ -160,12 +160,24 @@ internal static partial class Posix
             : null;
     }
 
+    /// <summary>Creates a hard link.</summary>
+    internal static void Link(string existing, string path)
+    {
+        if (CreateLink(existing, path) != 0)
+        {
+            throw new IOException($"could not link '{existing}' to '{path}': {Marshal.GetLastPInvokeErrorMessage()}");
+        }
+    }
+
     /// <summary>realpath(3); null if a component of the path is missing or inaccessible.</summary>
     internal static string? Resolve(string path) => RealPath(path, 0);
 
     // The marshaller frees the result.
     [LibraryImport("libc", EntryPoint = "realpath", StringMarshalling = StringMarshalling.Utf8)]
     private static partial string? RealPath(string path, nint buffer);
+
+    [LibraryImport("libc", EntryPoint = "link", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int CreateLink(string existing, string path);
 
     [LibraryImport("libc", EntryPoint = "syscall", SetLastError = true)]
     private static partial long Syscall(long number, long first, long second, long third, long fourth);

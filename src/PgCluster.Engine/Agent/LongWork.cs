@@ -33,7 +33,8 @@ internal sealed class LongWork : IAsyncDisposable
     public NodeBackupState BackupState => Volatile.Read(ref _backupState);
 
     /// <summary>True while another process would have to repeat work from its beginning. pgBackRest resumes a backup.</summary>
-    public bool PreventsHandoff => IsCopying || Recovery.State is { Progress: not null, Order.Purpose: not RecoveryPurposes.ScheduledTest };
+    public bool PreventsHandoff => IsCopying || Jobs.Current?.Info.Kind == JobKinds.Upgrade
+        || Recovery.State is { Progress: not null, Order.Purpose: not RecoveryPurposes.ScheduledTest };
 
     private bool IsCopying => Jobs.Current?.Info.Kind is JobKinds.Rewind or JobKinds.BaseBackup;
 

@@ -12,6 +12,7 @@ internal sealed class NodeActions(
     private readonly NodeSlots _slots = new(node);
     private readonly NodeAdvice _advice = new(node);
     private readonly NodeRelease _release = new(node);
+    private readonly UpgradeActions _upgrade = new(node);
 
     // Until failover.pause_expiry has passed, the command that created the redirect may still hold a pause.
     private readonly RedirectSettler _redirects =
@@ -106,6 +107,25 @@ internal sealed class NodeActions(
             case NodeAction.InstallRestore:
                 node.Intend(i => i.Stop());
                 node.Jobs.Start(JobKinds.Restore, null, (_, token) => InstallRestoreAsync(situation, token), cancellationToken);
+                break;
+            case NodeAction.StopOtherVersion:
+                await stepDown.RunAsync("the cluster has changed its major version");
+                break;
+            case NodeAction.EndUpgradeHold:
+                await _upgrade.EndHoldAsync(state, cancellationToken);
+                break;
+            case NodeAction.InstallUpgrade:
+                _upgrade.Install(state, cancellationToken);
+                break;
+            case NodeAction.KeepOldVersion:
+                _upgrade.Keep(state, cancellationToken);
+                break;
+            case NodeAction.UndoUpgrade:
+                start.ForgetFailures();
+                _upgrade.Undo(cancellationToken);
+                break;
+            case NodeAction.RollBackUpgrade:
+                await _upgrade.RollBackAsync(state, situation.LastLeader!.Left!, cancellationToken);
                 break;
             case NodeAction.FenceOutdated:
                 node.Rejoin.NoteRewrittenWal();

@@ -264,6 +264,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using (await _node.Jobs.EnterIdleAsync(cancellationToken))
         {
             await VerifyLockAsync(operation, cancellationToken);
+            _node.ThrowIfRollbackNode();
 
             // Data of another cluster may be replaced only by a base backup that an operator has explicitly requested.
             if (order.Request != RepairMethod.Clone)
@@ -325,7 +326,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.EnterAsync(cancellationToken);
         var isIdle = _node.Jobs.Current is null && _node.Intent.StoppedFor is null;
         var status = await _node.Server.ProbeAsync(cancellationToken);
-        _node.ThrowIfUnmanaged(_node.Restore?.Replaces(status) == true ? null : status);
+        _node.ThrowIfUnmanaged(_node.Restore?.Replaces(status) == true || _node.Upgrade?.Replaces(status) == true ? null : status);
         if (isIdle && status.PostmasterPid == 0)
         {
             _node.Intend(i => i.Stop());

@@ -17,6 +17,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class NodeContext : AgentContext
 {
     private const string Restoring = "is being restored (recovery.signal), so the agent does not manage it until recovery ends";
+    private const string RollbackNodeRemedy = "run Complete-PgClusterUpgrade when the way back to the old version is no longer needed";
     private const string Replaced = "has data from before the restore of the cluster, which the agent will replace";
 
     private readonly HealthWatch _consensus;
@@ -140,6 +141,9 @@ internal sealed class NodeContext : AgentContext
     /// <summary>The last restore of the cluster, as last read; null when there was none.</summary>
     public RestoreRecord? Restore { get; private set; }
 
+    /// <summary>The current or last major upgrade, as last read; null when there was none.</summary>
+    public UpgradeRecord? Upgrade { get; private set; }
+
     /// <summary>The timestamp since which there has been no leader; 0 while there is one.</summary>
     public long LeaderlessSince { get; private set; }
 
@@ -154,7 +158,12 @@ internal sealed class NodeContext : AgentContext
         {
             LastLeaderReport = null;
             Rejoin.Reset();
+            Promises.ForgetLeaderPosition();
         }
+
+        // No node may become the leader during a hold, so the wait for an election begins at its end.
+        LeaderlessSince = (Upgrade?.Hold ?? state.Upgrade?.Hold) is null && Upgrade?.Phase == state.Upgrade?.Phase ? LeaderlessSince : 0;
+        Upgrade = state.Upgrade;
 
         (Cluster, Restore, WaitsFor, IsReleased) = (identity, state.Restore, waitsFor, IsReleased && state.IsReleased);
         ApplyPolicy(state.Policy);
@@ -276,7 +285,7 @@ internal sealed class NodeContext : AgentContext
         RecordsAreOutdated = Records.IsOutdated ? true : null,
         CannotLead = Guard.Obstacle ?? _writes.Fault ?? status.SessionFault,
         LastFailure = Rejoin.LastFailure,
-        FailureRemedy = Rejoin.Remedy,
+        FailureRemedy = Upgrade?.KeepsOldVersionOn(Self.Name) == true ? RollbackNodeRemedy : Rejoin.Remedy,
         ReplaySeconds = _replay.SecondsLeft(status),
         IsPromised = Promises.IsPromised ? true : null,
         LeaderPosition = Promises.LeaderPosition,
@@ -309,6 +318,7 @@ internal sealed class NodeContext : AgentContext
     /// </exception>
     public void ThrowIfUnmanaged(PostgresStatus? status)
     {
+        ThrowIfRollbackNode();
         if (Cluster is { } cluster && cluster.IsForeign(status?.SystemIdentifier))
         {
             throw new PgClusterException(Reason.ForeignServer, Foreign(cluster, status!)) { Target = Self.Name };
@@ -324,6 +334,16 @@ internal sealed class NodeContext : AgentContext
         {
             throw new PgClusterException(
                 Reason.NotInitialized, $"{Self.Name} is waiting for the cluster to be initialized: {why}") { Target = Self.Name };
+        }
+    }
+
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNeeded"/>.</exception>
+    public void ThrowIfRollbackNode()
+    {
+        if (Upgrade?.KeepsOldVersionOn(Self.Name) == true)
+        {
+            throw new PgClusterException(Reason.NodeNeeded, $"{Self.Name} {OtherVersion(Upgrade)}")
+            { Target = Self.Name, Remedy = RollbackNodeRemedy };
         }
     }
 
@@ -375,24 +395,35 @@ internal sealed class NodeContext : AgentContext
 
     private PostgresStatus WithIncarnation(PostgresStatus status) => status with
     {
-        Incarnation = Restore?.Replaces(status) == true ? Cluster?.Incarnation - 1
+        Incarnation = Restore?.Replaces(status) == true || Upgrade?.Replaces(status) == true ? Cluster?.Incarnation - 1
             : status.SystemIdentifier == Cluster?.SystemIdentifier ? Cluster?.Incarnation
             : null,
     };
 
     private PostgresStatus Judge(PostgresStatus status) =>
-        Restore?.Replaces(status) == true
-            ? status with
+        Upgrade?.Replaces(status) == true ? status with
+        {
+            // Its position cannot be compared with the cluster's.
+            Timeline = 0, Lsn = null, State = status.PostmasterPid == 0 ? NodeState.Stopped : NodeState.Foreign,
+            Evidence = $"the server {OtherVersion(Upgrade)}{(Rejoin.LastFailure is { } cause ? $"; last error: {cause}" : "")}",
+        }
+        : Restore?.Replaces(status) == true ? status with
             {
                 Evidence = $"the server {Replaced}; {status.Evidence}{(Rejoin.LastFailure is { } error ? $"; last error: {error}" : "")}",
             }
         : Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier)
             ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
         : WaitsFor is { } why ? status with { Evidence = $"waiting for the cluster to be initialized: {why}; {status.Evidence}" }
+        : Upgrade is { Hold: not null } && status.State != NodeState.Running
+            ? status with { Evidence = $"a major upgrade is in progress; {status.Evidence}" }
         : status.Restoring ? status with { Evidence = $"the server {Restoring}; {status.Evidence}" }
         : status.State != NodeState.Running && Rejoin.LastFailure is { } failure
             ? status with { Evidence = $"{status.Evidence}; last error: {failure}" }
         : status;
+
+    private string OtherVersion(UpgradeRecord upgrade) => upgrade.KeepsOldVersionOn(Self.Name)
+        ? $"keeps PostgreSQL {upgrade.From} for a rollback of the major upgrade"
+        : $"has data from before the cluster changed to PostgreSQL {Cluster?.MajorVersion}, which the agent will replace";
 
     private string Foreign(ClusterRecord cluster, PostgresStatus status) =>
         $"the data directory {Self.DataDirectory} on {Self.Name} belongs to another cluster: "

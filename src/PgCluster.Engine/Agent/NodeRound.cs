@@ -72,7 +72,8 @@ internal sealed class NodeRound(
         catch (PgClusterException e)
         {
             node.Failed(e);
-            if (starting && !hasReported && job is null && node.WaitsFor is null && NodeRule.StartsWithoutStore(node.Status, node.Cluster))
+            if (starting && !hasReported && job is null && node.WaitsFor is null && NodeRule.StartsWithoutStore(node.Status, node.Cluster)
+                && node.Server.Upgrade.Files?.BlocksStart != true)
             {
                 start.AsStandby(cancellationToken);
             }

@@ -68,6 +68,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         _situation = new SituationTracker(_node, fitness, _standbyLease, _failover);
         _leaderWatch = new LeaderWatch(_node, voter);
         Commands = new NodeCommands(_node, leader, start, voter, promotion, failsafe, rejoin, _roles, _stopping.Token);
+        Upgrades = new UpgradeCommands(_node, stepDown);
         var actions = new NodeActions(
             _node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
         _settings = new SettingsLoop(_node, new LimitRestart(_node, start, () => IsClusterSuspended));
@@ -80,6 +81,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public ILeaseGrantor Grantor => _grant;
 
     public ISettingsAgent Settings => new SettingsCommands(_node);
+
+    public IUpgradeAgent Upgrades { get; }
 
     public IBackupAgent Backups => new BackupCommands(_node, _node.Work.Recovery);
 
@@ -126,6 +129,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 Watch(StoreKeys.Leader, seen => _leaderWatch.OnLeaderKey(seen, token)),
                 Watch(_node.Keys.Primary, _leaderWatch.OnPrimaryKey),
                 Watch(StoreKeys.Cluster, _ => _node.Wake()),
+                Watch(StoreKeys.Upgrade, _ => _node.Wake()),
                 Watch(StoreKeys.Members, _ => _situation.MembersChanged(), isPrefix: true),
                 Watch(StoreKeys.Roles, _roleWatch.Apply),
 
@@ -134,6 +138,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 ("standby lease", _standbyLease.RunAsync), ("lease revocation", _revocation.RunAsync),
                 ("backend crashes", WatchBackendsAsync), ("settings", _settings.RunAsync), ("postmaster exit", WatchProcessAsync),
                 ("pooler connections", _node.Contacts.RunAsync), ("roles", _roles.RunAsync),
+                ("major upgrade", new UpgradeLoop(_node).RunAsync),
                 ("WAL archive", stop => new ArchiveLoop(_node).RunAsync(stop)),
                 ("backups", stop => new BackupLoop(_node, _node.Work.Recovery).RunAsync(stop)),
             ],

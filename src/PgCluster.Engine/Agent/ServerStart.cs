@@ -20,9 +20,14 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
     {
         if (status.State is NodeState.Running or NodeState.NotStreaming)
         {
-            _hasFailedAsPrimary = false;
-            _backoff.End();
+            ForgetFailures();
         }
+    }
+
+    public void ForgetFailures()
+    {
+        _hasFailedAsPrimary = false;
+        _backoff.End();
     }
 
     /// <summary>

@@ -84,7 +84,8 @@ internal static class ConfigSchema
             c => c.Postgres, (c, s) => c with { Postgres = s })
         {
             { "bin_directory", OptionalPath, p => p.BinDirectory, (p, v) => p with { BinDirectory = v },
-                "Directory of the PostgreSQL server programs. Empty to search for the major version of the data directory." },
+                "Directory of the PostgreSQL server programs. Empty to search for the major version of the data directory. A major version "
+                + "in the path is replaced by that of the data if the resulting directory exists." },
             { "user", NonEmptyText, p => p.User, (p, v) => p with { User = v }, "SQL role that the agent connects as." },
             { "database", NonEmptyText, p => p.Database, (p, v) => p with { Database = v },
                 "Database of the application. The agent uses it only if its role cannot work in the database postgres." },

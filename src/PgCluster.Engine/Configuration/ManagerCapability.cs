@@ -43,6 +43,7 @@ internal enum ManagerTask
     ChangeMembers,
     Initialize,
     Schedule,
+    MajorUpgrade,
 }
 
 /// <summary>The capabilities of each value of cluster.manager.</summary>
@@ -83,6 +84,9 @@ internal static class ManagerCapabilities
             "use a configuration with cluster.manager = \"native\", and run Initialize-PgCluster -FromPatroni",
         (ClusterManager.Patroni, ManagerTask.Schedule) =>
             $"use --scheduled with patronictl switchover or patronictl restart, and patronictl flush {cluster} to cancel",
+        (_, ManagerTask.MajorUpgrade) =>
+            $"{manager} would restart or promote the old version while pg_upgrade runs; move the databases to a new cluster with "
+            + "Start-PgSwitchover, or let PgCluster manage this one first",
         (ClusterManager.Patroni, _) => "use patronictl, or adopt the cluster with Initialize-PgCluster -FromPatroni",
         (_, ManagerTask.Settings) =>
             "edit the files on each node, and run SELECT pg_reload_conf(); to restart, run pcs resource restart or crm resource restart",

@@ -104,6 +104,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
             LastLeader = state.LastLeader,
             Lock = state.Lock,
             Policy = state.Policy,
+            Upgrade = state.Upgrade,
         };
         if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
         {

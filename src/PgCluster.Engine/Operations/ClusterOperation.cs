@@ -52,6 +52,8 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     /// <summary>The key of a lock that the caller already holds; null when the operation acquires its own.</summary>
     protected virtual string? HeldLockKey => null;
 
+    protected virtual TimeSpan LockTtl => Options.LockTtl;
+
     /// <summary>Observes the cluster and builds the plan. Changes nothing.</summary>
     public abstract Task<OperationPlan> PlanAsync(CancellationToken cancellationToken);
 
@@ -125,7 +127,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         {
             // The wait ends before the step's timeout, so that the error names the holder.
             _lock = await Store.AcquireLockAsync(
-                Keys.Lock, new LockHolder(Actor, Purpose), Options.LockTtl, Options.LockTimeout * 0.9, cancellationToken);
+                Keys.Lock, new LockHolder(Actor, Purpose), LockTtl, Options.LockTimeout * 0.9, cancellationToken);
             _token = new OperationToken(Plan.Id, _lock.Key, _lock.CreateRevision);
         }
 

@@ -59,6 +59,9 @@ internal sealed record ClusterView
     /// <inheritdoc cref="ClusterState.Policy"/>
     public IReadOnlyDictionary<string, string>? Policy { get; init; }
 
+    /// <inheritdoc cref="ClusterState.Upgrade"/>
+    public UpgradeRecord? Upgrade { get; init; }
+
     /// <summary>The holder of the leader lease; null when there is no leader.</summary>
     public LeaderRecord? Leader { get; init; }
 

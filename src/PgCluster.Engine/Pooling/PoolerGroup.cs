@@ -90,6 +90,15 @@ internal sealed class PoolerGroup
         }
     }
 
+    /// <summary>Ends the pause with this id on each pooler as soon as it points to the primary.</summary>
+    public Task ResumeOnAsync(
+        IReadOnlyCollection<string> poolers, NodeConfig primary, string leaseId, CancellationToken cancellationToken) =>
+        AtOnce.EachAsync(poolers, async name =>
+        {
+            await Keeper(name).ConfirmTargetAsync(new(new PrimaryAddress(primary.Host, primary.Port)), cancellationToken);
+            await ResumeAsync(name, leaseId, cancellationToken);
+        });
+
     /// <summary>Describes how many poolers were resumed, and which are still paused.</summary>
     public static string Describe(int poolers, IReadOnlyCollection<string> others) =>
         $"{poolers - others.Count} poolers{(others.Count > 0 ? $" (still paused by another caller: {string.Join(", ", others)})" : "")}";

@@ -19,6 +19,9 @@ internal interface IClusterPeers
     /// <inheritdoc cref="Node"/>
     IBackupAgent Backups(string name);
 
+    /// <inheritdoc cref="Node"/>
+    IUpgradeAgent Upgrades(string name);
+
     /// <summary>The controller of a pooler.</summary>
     /// <param name="keeper">The controller's host:port.</param>
     IPoolerAgent Pooler(string name, string keeper);

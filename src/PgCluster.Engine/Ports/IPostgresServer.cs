@@ -28,6 +28,10 @@ internal interface IPostgresServer : IAsyncDisposable
 
     IWalArchive Archive { get; }
 
+    IServerUpgrade Upgrade { get; }
+
+    IVersionTrials VersionTrials { get; }
+
     /// <summary>Probes the process, the data directory and, if it responds, the server. Does not throw for a server that is down.</summary>
     Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken);
 }

@@ -13,6 +13,12 @@ internal static class JobKinds
     /// <summary>Puts a restored copy in the place of the data directory.</summary>
     public const string Restore = "restore";
 
+    /// <summary>A step of a major upgrade, while the servers are stopped.</summary>
+    public const string Upgrade = "major upgrade";
+
+    /// <summary>Puts the directory of the cluster's major version in the place of the data directory.</summary>
+    public const string VersionSwap = "version swap";
+
     /// <summary>True when the job only starts the server. Every other job owns the data directory until it finishes.</summary>
     public static bool OnlyStarts(this NodeJob job) => job is { Kind: Start, Upstream: null };
 }

@@ -80,6 +80,24 @@ internal enum NodeAction
 
     /// <summary>Give up the leader lease and remove the agent's slots and settings, because the cluster is being released.</summary>
     Release,
+
+    /// <summary>Remove the hold of a major upgrade whose client has lost the cluster lock.</summary>
+    EndUpgradeHold,
+
+    /// <summary>Stop the server and release the lease, because the cluster has another major version.</summary>
+    StopOtherVersion,
+
+    /// <summary>Replace the data directory with that of the new version.</summary>
+    InstallUpgrade,
+
+    /// <summary>Record on the disk that this node is the rollback node.</summary>
+    KeepOldVersion,
+
+    /// <summary>Make the old version's data directory usable again, unless the new version has run.</summary>
+    UndoUpgrade,
+
+    /// <summary>Return the cluster to the old version, because the new primary could not be started.</summary>
+    RollBackUpgrade,
 }
 
 /// <summary>An agent's immediate reaction when the leader key names a new leader.</summary>
@@ -110,6 +128,15 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
 
     /// <summary>The last restore of the cluster; null when there was none.</summary>
     public RestoreRecord? Restore { get; init; }
+
+    /// <summary>The current or last major upgrade; null when there was none.</summary>
+    public UpgradeRecord? Upgrade { get; init; }
+
+    /// <summary>The node's second data directory; null when it has none.</summary>
+    public UpgradeFiles? UpgradeFiles { get; init; }
+
+    /// <summary>The create revision of the cluster lock; null while it is free.</summary>
+    public long? LockRevision { get; init; }
 
     /// <summary>True when <see cref="FirstStartRule"/> lets the agents initialize the cluster automatically.</summary>
     public bool MayInitialize { get; init; }
@@ -186,6 +213,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True when the server has data from before the last restore.</summary>
     public bool IsReplaced => Restore?.Replaces(Server) == true;
 
+    /// <inheritdoc cref="UpgradeRecord.Replaces"/>
+    public bool HasReplacedVersion => Upgrade?.Replaces(Server) == true;
+
     /// <summary>True when the cluster is managed: its system identifier is recorded, or it had a leader before that was recorded.</summary>
     public bool IsInitialized => Cluster is not null || LastLeader is not null;
 
@@ -242,7 +272,8 @@ internal static class NodeRule
     /// election, because its upstream may become the leader again.
     /// </summary>
     public static string? WhyJobIsObsolete(NodeSituation s) =>
-        s.Job?.Upstream is not { } upstream ? null
+        s.Job?.Kind == JobKinds.Upgrade && !UpgradeRule.IsHeld(s) ? "the upgrade was abandoned"
+        : s.Job?.Upstream is not { } upstream ? null
         : s.Leader is { } leader ? (leader.Node == upstream ? null : $"{leader.Node} is now the leader")
         : s.Server is { Role: NodeRole.Standby, State: NodeState.NotStreaming } ? "there is no leader, and this standby can be elected"
         : null;
@@ -290,6 +321,7 @@ internal static class NodeRule
 
     private static NodeAction WithoutJob(NodeSituation s) =>
         s.IsBeingReleased ? NodeAction.Release
+        : UpgradeRule.Decide(s) is { } forUpgrade ? forUpgrade
         : RestoreRule.Decide(s) is { } afterRestore ? afterRestore
         : s.IsForeign ? NodeAction.LeaveAlone
         : !s.IsInitialized && !s.MayInitialize ? NodeAction.Wait
@@ -305,6 +337,7 @@ internal static class NodeRule
     private static NodeAction DuringStart(NodeAction action) =>
         action is NodeAction.Start or NodeAction.StartRestore or NodeAction.Recover or NodeAction.LeadAgain or NodeAction.ReleaseLeadership
             or NodeAction.Rejoin or NodeAction.Settle or NodeAction.InstallRestore
+            or NodeAction.InstallUpgrade or NodeAction.KeepOldVersion or NodeAction.UndoUpgrade or NodeAction.RollBackUpgrade
             ? NodeAction.None
             : action;
 

@@ -43,6 +43,11 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
     public RestoreRecord? Restore => EngineJson.ReadOrRefuse(this[StoreKeys.Restore], EngineJson.Default.RestoreRecord) is { } restore
         && restore.SystemIdentifier == Cluster?.SystemIdentifier ? restore : null;
 
+    /// <summary>The last major upgrade; null when there was none, or the cluster has taken another system identifier since.</summary>
+    public UpgradeRecord? Upgrade => field ??=
+        EngineJson.ReadOrRefuse(this[StoreKeys.Upgrade], EngineJson.Default.UpgradeRecord) is { } upgrade
+        && upgrade.Identifier == Cluster?.SystemIdentifier ? upgrade : null;
+
     /// <summary>Another database that clients move to, or have moved to.</summary>
     public Redirect? Redirect => field ??= Redirect.FromJson(this[StoreKeys.Redirect]?.Value);
 
@@ -78,8 +83,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
         [
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
             StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease, StoreKeys.Restore,
-            StoreKeys.Released, StoreKeys.Silences,
-            .. more,
+            StoreKeys.Released, StoreKeys.Silences, StoreKeys.Upgrade, .. more,
         ];
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
     }

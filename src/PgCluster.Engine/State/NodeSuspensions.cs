@@ -54,6 +54,10 @@ internal static class NodeSuspensions
         await lease.AbandonAsync();
     }
 
+    /// <summary>The write of an unlimited suspension, for a transaction.</summary>
+    public static StoreOperation Put(NodeSuspension suspension) =>
+        new StoreOperation.Put(StoreKeys.SuspendedNodes + suspension.Name, ToJson(suspension));
+
     /// <summary>Stores a suspension for the rest of its duration, or deletes the record if that is over.</summary>
     public static Task UpdateAsync(IClusterStore store, NodeSuspension suspension, TimeProvider time, CancellationToken cancellationToken)
     {

@@ -103,6 +103,9 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>The last restore of the cluster.</summary>
     public const string Restore = "/restore";
 
+    /// <summary>The current or last major upgrade.</summary>
+    public const string Upgrade = "/major-upgrade";
+
     public static string SettingsRevision(long number) =>
         SettingsHistory + number.ToString("D10", System.Globalization.CultureInfo.InvariantCulture);
 }

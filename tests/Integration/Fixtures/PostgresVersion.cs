@@ -13,19 +13,15 @@ internal static class PostgresVersion
     /// </summary>
     internal static async Task<string> SideBySideAsync(params int[] majors)
     {
-        var versions = await Task.WhenAll(majors.Distinct().Order().Select(async major => (Major: major, Path: await InstallAsync(major))));
-        return await ProgramCache.GetAsync("versions." + string.Join('.', versions.Select(version => Release(version.Major))), root =>
+        var script = Path.Combine(AppContext.BaseDirectory, "postgres-versions.sh");
+        try
         {
-            Directory.CreateDirectory(root);
-            Array.ForEach(versions, version => Directory.CreateSymbolicLink($"{root}/{version.Major}", version.Path));
-            return Task.CompletedTask;
-        });
+            return (await ProgramCache.RunAsync("bash", [script, .. majors.Select(major => $"{major}")])).Trim();
+        }
+        catch (PgClusterException e)
+        {
+            Assert.Skip($"Could not install PostgreSQL {string.Join(" and ", majors)}: {e.Message}");
+            throw;
+        }
     }
-
-    private static string Release(int major) => major switch { 17 => "17.10", 18 => "18.6", _ => $"{major}" };
-
-    private static async Task<string> InstallAsync(int major) => major == PostgresInstance.Major
-        ? Path.GetDirectoryName(PostgresBinaries.Find(major))!
-        : await ProgramCache.GetAsync(
-            "postgresql-" + Release(major), directory => CondaPackage.CreateAsync(directory, "postgresql=" + Release(major)));
 }

@@ -1,3 +1,4 @@
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
@@ -35,6 +36,7 @@ internal static class OperationSteps
         new("full backup", s => s.Lab.BackUpAsync()) { ExcludesBackup = true },
         new("test restore", TestRestoreAsync),
         new("restore", RestoreAsync) { InterruptsClients = true, MovesPrimary = true },
+        new("major upgrade", UpgradeAsync) { MovesPrimary = true, ExcludesBackup = true },
     ];
 
     private static CancellationToken Token => ClusterLab.Token;
@@ -112,6 +114,34 @@ internal static class OperationSteps
         await s.Lab.UntilReportedAsync("network work", CheckStatus.Warning);
         await ReloadAsync(s.Lab, "agent-" + s.Primary);
         await s.Lab.Cluster.ResumeAsync(Actor, force: false, Token);
+    }
+
+    /// <summary>The first upgrade is rolled back, and the second is completed. Later ones find nothing to do.</summary>
+    private static async Task UpgradeAsync(Scene s)
+    {
+        var (cluster, kept) = (s.Lab.Cluster, s.Ledger.Acknowledged);
+        var earlier = (await ClusterState.ReadAsync(s.Lab.Store, s.Lab.Config, Token)).Upgrade;
+        await cluster.Backups.CompleteRestoreAsync(Token);
+        var upgrade = await cluster.PrepareAsync(new MajorUpgradeRequest { To = 18, Actor = Actor }, null, Token);
+        Assert.Equal(earlier?.RunsNewVersion == true, upgrade.Plan.HasNothingToDo);
+        if (upgrade.Plan.HasNothingToDo)
+        {
+            return;
+        }
+
+        await BackupLab.SucceedAsync(upgrade);
+        await s.Ledger.VerifyAsync();
+        await ChangeAsync(s, SettingsLab.Set(("work_mem", s.Lab.WorkMem = $"{5 + s.Number}MB")));
+        await ReloadAsync(s.Lab, "agent-" + upgrade.Details.RollbackNode);
+        if (earlier is null)
+        {
+            await RunAsync(cluster.PrepareUpgradeRollbackAsync(allowsDataLoss: true, "", Actor, Token));
+            s.Ledger.KeepOnly(kept);
+        }
+        else
+        {
+            await RunAsync(cluster.PrepareUpgradeCompletionAsync("", Actor, Token));
+        }
     }
 
     /// <summary>About half of the restores stay uncompleted during the next steps.</summary>

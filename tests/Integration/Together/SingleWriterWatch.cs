@@ -2,17 +2,19 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Integration.Together;
 
 /// <summary>Queries every server directly, and fails if a primary still responds after a newer primary has responded.</summary>
 internal sealed class SingleWriterWatch(TogetherLab lab)
 {
-    private const string TimelineSql = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) WHERE NOT pg_is_in_recovery()";
+    private const string TimelineSql =
+        "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) || system_identifier FROM pg_control_system() WHERE NOT pg_is_in_recovery()";
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
 
-    private volatile Primary _newest = new("", 0);
+    private volatile Primary _newest = new("", "", 0);
 
     public Task WatchAsync(CancellationToken stop) => Task.WhenAll(lab.Config.Nodes.Select(node => WatchAsync(node, stop)));
 
@@ -28,9 +30,13 @@ internal sealed class SingleWriterWatch(TogetherLab lab)
             try
             {
                 if (await server.ScalarAsync(TimelineSql, TimeSpan.FromSeconds(1), CancellationToken.None) is { } timeline
-                    && new Primary(node.Name, Convert.ToInt32(timeline, 16)) is var seen && seen != before)
+                    && new Primary(node.Name, timeline[8..], Convert.ToInt32(timeline[..8], 16)) is var seen && seen != before)
                 {
-                    Assert.True(seen.Timeline > before.Timeline, $"two writers: {seen} responded after {before}");
+                    // A major upgrade and its rollback change the system identifier, and with it the meaning of timelines.
+                    var isNewer = seen.System == before.System ? seen.Timeline > before.Timeline
+                        : seen.System
+                            == (await ClusterState.ReadAsync(lab.Store, lab.Config, CancellationToken.None)).Cluster!.SystemIdentifier;
+                    Assert.True(isNewer, $"two writers: {seen} responded after {before}");
                     _newest = seen;
                 }
             }
@@ -43,5 +49,5 @@ internal sealed class SingleWriterWatch(TogetherLab lab)
         }
     }
 
-    private sealed record Primary(string Node, int Timeline);
+    private sealed record Primary(string Node, string System, int Timeline);
 }

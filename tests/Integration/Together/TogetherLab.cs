@@ -8,7 +8,7 @@ using PgCluster.Tests.Integration.Settings;
 namespace PgCluster.Tests.Integration.Together;
 
 /// <summary>Four nodes with the shipped settings, TLS, backups, managed settings, a cascade and linked directories.</summary>
-internal sealed class TogetherLab : BackupLab
+internal sealed class TogetherLab() : VersionLab(15, 18, nodes: 4)
 {
     private const string Middle = "pg03";
     private const string Leaf = "pg04";
@@ -18,13 +18,8 @@ internal sealed class TogetherLab : BackupLab
     /// <summary>The managed value that every node must have.</summary>
     public string WorkMem { get; set; } = "5MB";
 
-    protected override int Nodes => 4;
-
-    protected override bool Tls => true;
-
     // Only paths differ from a new cluster.
-    protected override Dictionary<string, string> Settings =>
-        new() { ["backup.passphrase_file"] = PassphraseFile, ["agent.handoff_directory"] = Path.Combine(Home, "run") };
+    protected override Dictionary<string, string> Settings => new(base.Settings) { ["agent.handoff_directory"] = Path.Combine(Home, "run") };
 
     public override async ValueTask InitializeAsync()
     {

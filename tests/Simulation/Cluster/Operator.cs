@@ -58,6 +58,16 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     public Task<OperationOutcome?> ReinitializeAsync(string node) =>
         RunPlannedAsync(scope => new RepairOperation(scope, new() { Node = node, Method = RepairMethod.Clone }), null);
 
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> UpgradeAsync(int to) => RunPlannedAsync(scope => new UpgradeOperation(scope, new() { To = to }), null);
+
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> RollBackUpgradeAsync() =>
+        RunPlannedAsync(scope => new UpgradeRollbackOperation(scope, true, null, "", ""), null);
+
+    /// <inheritdoc cref="RunPlannedAsync"/>
+    public Task<OperationOutcome?> CompleteUpgradeAsync() => RunPlannedAsync(scope => new UpgradeCompletionOperation(scope, "", ""), null);
+
     /// <summary>Null when the plan was refused, the client was killed, or it does not know the result.</summary>
     private Task<OperationOutcome?> RunPlannedAsync(
         Func<ClusterScope, ClusterOperation> create, Func<OperationOrder, OperationOrder>? withRequest) =>

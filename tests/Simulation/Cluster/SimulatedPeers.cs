@@ -27,6 +27,8 @@ internal sealed class SimulatedPeers(SimulatedProcess caller, SimulatedCluster c
 
     public IBackupAgent Backups(string name) => Connect<IBackupAgent>(name, a => a.Supervisor.Backups, Reason.AgentUnreachable);
 
+    public IUpgradeAgent Upgrades(string name) => Connect<IUpgradeAgent>(name, a => a.Supervisor.Upgrades, Reason.AgentUnreachable);
+
     public IDaemonControl Daemons(string keeper) => throw new NotSupportedException();
 
     public async Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken)

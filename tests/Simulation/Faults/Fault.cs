@@ -26,6 +26,9 @@ internal sealed record Fault(string Name, Func<Scene, Task> RunAsync)
     /// <summary>True when it destroys stored state. A run has one such fault at most.</summary>
     public bool DestroysState { get; init; }
 
+    /// <summary>True for a major upgrade. A run has either upgrades or a fault that destroys state.</summary>
+    public bool ChangesVersion { get; init; }
+
     /// <summary>True when its guarantee holds only without other faults.</summary>
     public bool OnlyAlone { get; init; }
 

@@ -55,6 +55,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         .. SilenceScenarios.All,
         .. SafetyScenarios.All,
         .. AdmissionScenarios.All,
+        .. MajorUpgrades.Scenarios,
     ];
 
     /// <summary>True to hold the fault to the limits of a drill.</summary>

@@ -48,6 +48,15 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
             cluster.World.Fail($"{primary.Name} accepts writes with data from before the restore");
         }
 
+        var upgrade = cluster.Records.Upgrade;
+        if (upgrade is not null && wal.System.Identifier != upgrade.Identifier)
+        {
+            cluster.World.Fail($"{primary.Name} accepts writes with version {wal.System.Major}, which is not the cluster's");
+        }
+
+        // Only an operator's rollback may discard the commits of the new version.
+        _commits.RemoveAll(c => upgrade is { Phase: UpgradePhases.RolledBack } && upgrade.Node == upgrade.RollbackNode
+            && c.Commit.System.Identifier == upgrade.Cutover!.Data.SystemIdentifier);
         var kept = Latest?.SharedWith(wal).End;
         if (_commits.FindAll(c => c.Commit.End > kept && !(c.Commit.Timeline < restored && wal.Timeline >= restored)) is [_, ..] lost)
         {

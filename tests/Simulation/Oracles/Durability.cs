@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
 
@@ -49,9 +50,12 @@ internal sealed class Durability(SimulatedCluster cluster)
         }
     }
 
+    private bool IsRolledBack(WalRecord? commit) => cluster.Records.Upgrade is { Phase: UpgradePhases.RolledBack } upgrade
+        && commit?.System.Identifier == upgrade.Cutover!.Data.SystemIdentifier;
+
     private void VerifyPolicy()
     {
-        if (cluster.Records.Policy is not { } recorded)
+        if (cluster.Records.Policy is not { } recorded || IsRolledBack(_latest))
         {
             _latest = null;
         }

@@ -47,12 +47,19 @@ internal sealed class Liveness(SimulatedCluster cluster)
     private string? FindDamage(TimeSpan since) => cluster.FindDamage(since)
         ?? (cluster.Records.Restore?.Timeline > cluster.Primary!.Server.Files.Wal.Timeline ? "the restore is incomplete"
             : cluster.LastLeader?.Node != cluster.Primary.Name || cluster.Etcd.Get(StoreKeys.Leader) is null ? "the primary has no lease"
+            : cluster.Records.Upgrade is { IsSettled: false } || cluster.Nodes.Any(n => n.Server.Disk.UpgradeFiles is not null)
+                ? "the major upgrade is unfinished"
             : cluster.Etcd.List(StoreKeys.SuspendedNodes) is [var suspension, ..] ? $"{suspension.Key} remains"
             : null);
 
     /// <summary>The DBA's earlier attempt may have failed, and a snapshot of etcd can contain a suspension.</summary>
     private async Task EndSuspensionsAsync()
     {
+        if (cluster.Records.Upgrade?.Phase == UpgradePhases.Upgraded)
+        {
+            await cluster.Operator.CompleteUpgradeAsync();
+        }
+
         if (cluster.Etcd.Get(StoreKeys.Suspended) is not null)
         {
             await cluster.Operator.ResumeAsync();

@@ -38,6 +38,8 @@ internal sealed class RecordLog
 
     public RestoreRecord? Restore { get; private set; }
 
+    public UpgradeRecord? Upgrade { get; private set; }
+
     /// <summary>The ids of the planned and forced failovers that have started.</summary>
     public HashSet<string> Operations { get; } = [];
 
@@ -76,6 +78,9 @@ internal sealed class RecordLog
                     _world.Fail("an operation has started twice");
                 }
 
+                break;
+            case StoreKeys.Upgrade:
+                Upgrade = EngineJson.Read(value, EngineJson.Default.UpgradeRecord);
                 break;
             case StoreKeys.Restore:
                 Restore = EngineJson.Read(value, EngineJson.Default.RestoreRecord);

@@ -22,6 +22,15 @@ internal sealed record DataFiles
     /// <summary>No further rewind can repair these files.</summary>
     public bool WasStartedDuringRewind { get; set; }
 
+    /// <summary>True while pg_control is renamed.</summary>
+    public bool IsDisabled { get; set; }
+
+    /// <summary>The old version's directory, which shares its relation files with this one.</summary>
+    public DataFiles? LinkedTo { get; init; }
+
+    /// <summary>True once a newer version has run on the shared relation files.</summary>
+    public bool IsSpoiled { get; set; }
+
     public Signal Signal { get; set; }
 
     /// <summary>The highest timeline that has a history file here.</summary>

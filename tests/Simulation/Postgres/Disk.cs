@@ -1,3 +1,5 @@
+using PgCluster.Engine.State;
+
 namespace PgCluster.Tests.Simulation.Postgres;
 
 /// <summary>The disk of a data directory.</summary>
@@ -24,6 +26,11 @@ internal sealed class Disk(World world)
 
     /// <summary>The restored copy next to the data directory; null when there is none.</summary>
     public WalRecord? RestoredCopy { get; set; }
+
+    public UpgradeFiles? UpgradeFiles { get; set; }
+
+    /// <summary>The directory of the other major version.</summary>
+    public DataFiles? OtherVersion { get; set; }
 
     public bool IsHung => _hangs > 0;
 

@@ -112,6 +112,10 @@ internal sealed class Postmaster
                 Append(Files.Checkpoint = Files.Wal.AddCheckpoint());
             }
 
+            // The restartpoint of a standby that has replayed a shutdown checkpoint.
+            Files.Checkpoint =
+                before == Phase.Standby && Receiver.Replayed == Files.Wal.LastCheckpoint ? Receiver.Replayed : Files.Checkpoint;
+
             // Crash recovery that is interrupted has to be repeated.
             Files.IsShutDown |= before == Phase.Primary || Files.Signal != Signal.None;
             ExitWhenSent(before == Phase.Primary);
@@ -132,6 +136,12 @@ internal sealed class Postmaster
 
     private void Recover()
     {
+        if (Files.IsSpoiled)
+        {
+            Server.World.Fail($"{Server.Name} runs the old version on files that the new version has opened");
+        }
+
+        Files.LinkedTo?.IsSpoiled = true;
         var recovery = Files.IsShutDown && Files.Signal != Signal.Recovery ? TimeSpan.Zero : Server.RecoveryTime + Server.Takes(50, 1500);
         (Files.IsShutDown, Files.IsNewBackup) = (false, false);
         Later(recovery + Server.Takes(30, 150), () => Flush(() =>

@@ -45,6 +45,9 @@ internal sealed class Server(Host host, IReadOnlyDictionary<string, Server> all,
     /// <summary>True while postgresql.conf has a syntax error: a reload changes nothing, and a start fails.</summary>
     public bool HasConfigurationError { get; set; }
 
+    /// <summary>A major version whose server exits at its start; null for none.</summary>
+    public int? BrokenVersion { get; set; }
+
     /// <summary>False for synchronous_commit = local.</summary>
     public bool CommitsWait { get; set; } = true;
 
@@ -65,7 +68,8 @@ internal sealed class Server(Host host, IReadOnlyDictionary<string, Server> all,
     /// <summary>Starts a postmaster, as the agent or any other program does.</summary>
     /// <param name="withFallback">True when it is given a configuration without the error.</param>
     public Postmaster Spawn(bool withFallback = false) =>
-        _postmaster = new(this, ++_lastPid, fails: HasConfigurationError && !withFallback);
+        _postmaster = new(this, ++_lastPid, fails: (HasConfigurationError && !withFallback)
+            || Files.IsDisabled || Files.Wal.System.Major == BrokenVersion);
 
     public void Kill(string why)
     {

@@ -5,18 +5,18 @@ namespace PgCluster.Tests.Simulation.Postgres;
 /// <summary>What a probe finds.</summary>
 internal static class ServerStatus
 {
-    private static readonly PostgresStatus Common = new()
+    private static PostgresStatus Common(DatabaseSystem system) => new()
     {
         State = NodeState.Running,
         Data = DataDirectoryState.Cluster,
-        SystemIdentifier = DataFiles.SystemIdentifier,
-        ServerVersion = "15.8",
+        SystemIdentifier = system.Identifier,
+        ServerVersion = $"{system.Major}.8",
     };
 
     public static PostgresStatus OfRunning(Postmaster postmaster)
     {
         var (files, isPrimary, upstream) = (postmaster.Server.Files, postmaster.Phase == Phase.Primary, postmaster.Receiver.Upstream);
-        return Common with
+        return Common(files.Wal.System) with
         {
             State = isPrimary || upstream is not null ? NodeState.Running : NodeState.NotStreaming,
             Role = isPrimary ? NodeRole.Primary : NodeRole.Standby,
@@ -48,8 +48,13 @@ internal static class ServerStatus
             return new() { State = NodeState.Unknown, Data = DataDirectoryState.Empty, Evidence = "the data directory is empty" };
         }
 
+        if (files.IsDisabled)
+        {
+            return new() { State = NodeState.Unknown, Data = DataDirectoryState.Other, Evidence = "pg_control is missing" };
+        }
+
         var (postmaster, isPrimary) = (server.Postmaster, files.Signal is Signal.None or Signal.Deposed);
-        return Common with
+        return Common(files.Wal.System) with
         {
             State = postmaster is null ? files.IsShutDown || files.IsNewBackup ? NodeState.Stopped : NodeState.Crashed
                 : postmaster.AcceptsConnections && files.Signal != Signal.Deposed ? NodeState.Unknown

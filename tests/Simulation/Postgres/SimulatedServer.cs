@@ -16,6 +16,7 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
         (Process, Replication, Settings, StandbySource) = (process, replication, replication, new StandbySourcePort(_access, process));
         (Queries, Slots, Inspection, Archive) = (upkeep, upkeep, upkeep, upkeep);
         Configuration = new ConfigurationPort(_access);
+        (Upgrade, VersionTrials) = (new UpgradePort(_access), new VersionTrialsPort(_access));
     }
 
     public IServerProcess Process { get; }
@@ -37,6 +38,10 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
     public IServerInspection Inspection { get; }
 
     public IWalArchive Archive { get; }
+
+    public IServerUpgrade Upgrade { get; }
+
+    public IVersionTrials VersionTrials { get; }
 
     private Server Server => _access.Server;
 

@@ -15,7 +15,7 @@ internal sealed class StandbySourcePort(ServerAccess access, ProcessPort process
         await access.Moment();
         var node = Server.Disk.Files is not { } files ? new RejoinNode { HasData = false } : new()
         {
-            SystemIdentifier = DataFiles.SystemIdentifier,
+            SystemIdentifier = files.Wal.System.Identifier,
             Running = Server.Postmaster is not null,
             Role = ServerStatus.OfSilent(Server).Role,
             CleanShutdown = files.IsShutDown,
@@ -26,7 +26,7 @@ internal sealed class StandbySourcePort(ServerAccess access, ProcessPort process
             HalfRewound = files.IsHalfRewound,
         };
         var wal = (await ReachAsync(upstream, cancellationToken)).Server.Files.Wal;
-        return new(node, new(upstream.Name, DataFiles.SystemIdentifier, wal.History, wal.End));
+        return new(node, new(upstream.Name, wal.System.Identifier, wal.History, wal.End));
     }
 
     public async Task<long> GetCopySizeAsync(UpstreamAddress upstream, CancellationToken cancellationToken)

@@ -65,8 +65,9 @@ internal sealed class WalReceiver(Postmaster postmaster)
     public void Receive(ReplicationLink link, WalRecord wal) => postmaster.Flush(() =>
     {
         var files = Server.Files;
-        if (link != _link)
+        if (link != _link || wal.System != files.Wal.System)
         {
+            Close(link);
             return;
         }
 

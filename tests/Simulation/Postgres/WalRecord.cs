@@ -9,7 +9,7 @@ internal sealed class WalRecord
 
     private WalRecord(WalRecord? previous, TimelineHistory history, bool isCheckpoint)
     {
-        (Previous, History) = (previous, history);
+        (Previous, History, System) = (previous, history, previous?.System ?? new(DataFiles.SystemIdentifier, 15));
         Start = previous?.End ?? new(0x3000000);
         LastCheckpoint = isCheckpoint ? this : previous!.LastCheckpoint;
     }
@@ -17,6 +17,8 @@ internal sealed class WalRecord
     public WalRecord? Previous { get; }
 
     public TimelineHistory History { get; }
+
+    public DatabaseSystem System { get; private init; }
 
     public WalRecord LastCheckpoint { get; }
 
@@ -34,6 +36,9 @@ internal sealed class WalRecord
 
     /// <summary>The end-of-recovery record of a promotion. It is no checkpoint.</summary>
     public WalRecord Fork(int timeline) => new(this, new(timeline, [.. History.Switches, new(Timeline, End)]), isCheckpoint: false);
+
+    /// <summary>The first checkpoint after pg_upgrade. Its data has every earlier commit.</summary>
+    public WalRecord Upgrade(DatabaseSystem system) => new(this, new(1, []), isCheckpoint: true) { System = system };
 
     public bool Contains(WalRecord other) => UpTo(other.End) == other;
 
@@ -63,3 +68,5 @@ internal sealed class WalRecord
 
     public override string ToString() => $"{End} on timeline {Timeline}";
 }
+
+internal sealed record DatabaseSystem(string Identifier, int Major);

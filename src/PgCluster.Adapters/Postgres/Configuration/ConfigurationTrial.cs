@@ -20,6 +20,9 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
 
     internal static readonly string[] TlsFiles = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"];
 
+    /// <summary>Further tests on a server that has accepted the configuration.</summary>
+    internal Func<NpgsqlConnection, Task>? OnStarted { get; init; }
+
     internal async Task<SettingsTrial> RunAsync(CancellationToken cancellationToken)
     {
         try
@@ -58,6 +61,7 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
 
     private async Task<SettingsTrial> InspectAsync(TrialServer scratch, NpgsqlConnection connection, CancellationToken cancellationToken)
     {
+        await (OnStarted?.Invoke(connection) ?? Task.CompletedTask);
         if (files.Access is { } rules)
         {
             // The view reads the file, so the rules need not admit this session.
@@ -100,7 +104,7 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
     /// <summary>Checked before the start: a kernel that overcommits would grant the memory, and then kill the real server.</summary>
     private async Task<string?> FindMemoryShortageAsync(TrialServer scratch, CancellationToken cancellationToken)
     {
-        var needed = PostgresBinaries.ReadMajor(server.Options.DataDirectory) >= 15
+        var needed = server.Major >= 15
             ? ConfigurationQuery.Number(await scratch.ReadAsync("shared_memory_size", cancellationToken))
             : ConfigurationQuery.Number(await scratch.ReadAsync("shared_buffers", cancellationToken)) / 128;
         var memory = HostMemory.ReadMegabytes();

@@ -14,7 +14,8 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
     /// <summary>Next to the real file, because include directives are relative to it.</summary>
     private string ConfigFile => Path.Combine(Path.GetDirectoryName(server.MainConfigFile)!, $".{Path.GetFileName(_temporary.Home)}");
 
-    internal async Task CreateAsync(byte[] configuration, CancellationToken cancellationToken)
+    /// <param name="configuration">Null for PostgreSQL's defaults, without the settings of ALTER SYSTEM.</param>
+    internal async Task CreateAsync(byte[]? configuration, CancellationToken cancellationToken)
     {
         // The limits of min_wal_size and max_wal_size depend on the size of a WAL segment.
         var segment = Directory.EnumerateFiles(server.InData("pg_wal"), "????????????????????????").Select(file => new FileInfo(file))
@@ -28,9 +29,10 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
                     string.Create(CultureInfo.InvariantCulture, $"--wal-segsize={segment}"),
                 ]),
             Reason.PostgresUnavailable, Lifetime, server.Time, cancellationToken);
-        DurableFile.Write(ConfigFile, configuration, ServerInstance.PrivateFile, server.Owner);
-        var alterSystem = new ManagedFile(server.InData(ServerSettings.FileName), server.Owner, server.Time);
-        DurableFile.Write(Path.Combine(data, ServerSettings.FileName), alterSystem.Bytes, ServerInstance.PrivateFile, server.Owner);
+        DurableFile.Write(ConfigFile, configuration ?? [], ServerInstance.PrivateFile, server.Owner);
+        var alterSystem = configuration is null ? []
+            : new ManagedFile(server.InData(ServerSettings.FileName), server.Owner, server.Time).Bytes;
+        DurableFile.Write(Path.Combine(data, ServerSettings.FileName), alterSystem, ServerInstance.PrivateFile, server.Owner);
     }
 
     internal void WriteAccessFile(IEnumerable<string> rules) => _temporary.WriteAccessFile(rules);
@@ -68,6 +70,7 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
 
     private TrialServerException Failure(string log) => new(ConfigurationCheck.Summarize(log)
         .Replace($"configuration file \"{ConfigFile}\" contains errors: ", "", StringComparison.Ordinal)
+        .Replace(_temporary.DataDirectory, server.Options.DataDirectory, StringComparison.Ordinal)
         .Replace(ConfigFile, server.MainConfigFile, StringComparison.Ordinal));
 }
 

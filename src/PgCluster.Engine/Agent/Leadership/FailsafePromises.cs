@@ -111,6 +111,9 @@ internal sealed class FailsafePromises(ClusterConfig file, TimeProvider time)
         }
     }
 
+    /// <summary>Called when the cluster takes another system identifier, whose positions are not comparable.</summary>
+    public void ForgetLeaderPosition() => LeaderPosition = null;
+
     public void NoteLeaderPosition(WalPosition? position)
     {
         lock (_sync)

@@ -80,6 +80,7 @@ internal sealed class NodeRejoin(NodeContext node)
             : situation.LastLeader?.ReplacedTimeline ?? 0;
         var plan = situation.IsReplaced
             ? RestoreRule.Reinitialize(inspected, options)
+            : situation.HasReplacedVersion ? UpgradeRule.Reinitialize(situation.Upgrade!, inspected, options)
             : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal);
         node.Rejoin.NoteInspected(situation.Leader.Term);
         if (plan.Method == RejoinMethod.Impossible)

@@ -50,6 +50,7 @@ internal static class Checkup
         .. TrustCheck.Run(facts),
         .. InspectionChecks.Run(facts.View),
         .. SettingsChecks.Checkup(facts.View),
+        .. UpgradeCheckup.Run(facts.View),
         .. PoolerCheckup.Run(facts),
     ];
 

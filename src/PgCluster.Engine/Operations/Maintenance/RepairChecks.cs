@@ -86,6 +86,7 @@ internal static class RepairChecks
         CommonChecks.Quorum(view),
         CommonChecks.LockFree(view),
         CommonChecks.NodeKnown(view, request.Node),
+        .. UpgradeCheckup.Protect(view, [request.Node]),
         Leader(view, request.Node),
         .. Agent(view, request.Node),
         .. view.Manager.CheckRepair(view, request.Node),

@@ -80,7 +80,7 @@ internal static class RestartChecks
         }
     }
 
-    private static IEnumerable<PreflightCheck> PrimaryChecks(ClusterView view, FailoverConfig options)
+    public static IEnumerable<PreflightCheck> PrimaryChecks(ClusterView view, FailoverConfig options)
     {
         var request = new FailoverRequest();
         yield return ArchiveChecks.BeforeRestart(view.Primary!, options);

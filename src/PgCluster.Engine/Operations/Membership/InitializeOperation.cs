@@ -12,7 +12,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     // Their timelines and WAL positions mean nothing for another system identifier, and would make the agents stop the new primary.
     private static readonly string[] LeadershipKeys =
-        [StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.StandbyLease, StoreKeys.Synchronous, StoreKeys.Operation];
+        [
+            StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.StandbyLease, StoreKeys.Synchronous, StoreKeys.Operation,
+            StoreKeys.Upgrade,
+        ];
 
     private readonly Dictionary<string, DateTimeOffset?> _startedAt = new(StringComparer.Ordinal);
     private string? _system;

@@ -30,6 +30,7 @@ internal static class CertificateRoles
     private const string DaemonKeeper = "pgcluster.v1.DaemonKeeper/";
     private const string ListWal = "pgcluster.v1.BackupAgent/ListWal";
     private const string ReadWal = "pgcluster.v1.BackupAgent/ReadWal";
+    private const string ReadPackage = "pgcluster.v1.UpgradeAgent/ReadPackage";
     private const string ReadLogins = "pgcluster.v1.SettingsAgent/ReadLogins";
     private const string RenewGrant = "pgcluster.v1.LeaseGrantor/RenewGrant";
     private const string GetRevokedGrant = "pgcluster.v1.LeaseGrantor/GetRevokedGrant";
@@ -42,7 +43,8 @@ internal static class CertificateRoles
         "pgcluster.v1.Diagnostics/CheckPoolerLogins");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
-        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant, ListWal, ReadWal, ReadLogins);
+        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant, ListWal, ReadWal, ReadLogins,
+        ReadPackage);
 
     // These calls are not for readers, but are not logged: they change nothing, or are made several times a second.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
@@ -51,7 +53,8 @@ internal static class CertificateRoles
         PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
         "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
         GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings", "pgcluster.v1.BackupAgent/GetRecovery",
-        "pgcluster.v1.BackupAgent/SurveyRestore", ListWal, ReadWal, ReadLogins);
+        "pgcluster.v1.BackupAgent/SurveyRestore", ListWal, ReadWal, ReadLogins,
+        ReadPackage, "pgcluster.v1.UpgradeAgent/SurveyData", "pgcluster.v1.UpgradeAgent/KeepRehearsal");
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;

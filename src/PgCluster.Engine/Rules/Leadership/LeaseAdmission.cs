@@ -24,7 +24,7 @@ internal sealed class LeaseAdmission
         [
             Request.LeaderKeyHasExpired ? new StoreCondition.Absent(StoreKeys.Leader) : state.Unchanged(StoreKeys.Leader),
             state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous),
-            state.Unchanged(StoreKeys.Cluster), Request.Claim == LeaseClaim.Election ? state.Unchanged(StoreKeys.LeaderHeartbeat) : null,
+            state.Unchanged(StoreKeys.Cluster), state.Unchanged(StoreKeys.Upgrade), Request.Claim == LeaseClaim.Election ? state.Unchanged(StoreKeys.LeaderHeartbeat) : null,
             Request.Operation?.HoldsLock,
         ];
         return Refusal is null ? [.. conditions.OfType<StoreCondition>()] : throw Refusal;
@@ -46,6 +46,7 @@ internal sealed class LeaseAdmission
     private static string? Mandate(LeaseRequest r) => (r.Claim, r.State.Operation) switch
     {
         _ when r.State.IsReleased => "the cluster was released",
+        _ when r.State.Upgrade is { Hold: not null } => "a major upgrade has stopped the cluster",
         (LeaseClaim.Resumption, _) => SituationOf(r).IsSuperseded ? "another node has become the leader" : null,
         (LeaseClaim.Election, _) => r.State.IsSuspended ? "the cluster is in maintenance mode" : null,
         (_, { } current) when current.Id == r.Operation?.Id => current.State == DecisionState.Running && current.Target == r.Node

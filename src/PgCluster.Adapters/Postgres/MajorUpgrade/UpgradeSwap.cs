@@ -1,0 +1,118 @@
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Exchanges the data directories of two versions. They share their relation files, so the old one loses its pg_control before the new one
+/// can start, and gets it back only if the new one has never started.
+/// </summary>
+internal sealed class UpgradeSwap(ServerInstance server, ServerSettings settings, RestoreCommandOverride restore, ServerLeftovers leftovers)
+{
+    private const string Control = "global/pg_control";
+
+    // The name that pg_upgrade gives it.
+    private const string DisabledControl = Control + ".old";
+
+    internal UpgradeDirectory Directory { get; } = new(server);
+
+    /// <summary>The latest checkpoint of the old data directory; null unless it was shut down cleanly.</summary>
+    internal Lsn? ReadOldCheckpoint() => (Read(Control) ?? Read(DisabledControl)) is { IsClean: true } old ? old.CheckpointLsn : null;
+
+    internal async Task InstallAsync(string? synchronousStandbyNames, CancellationToken cancellationToken)
+    {
+        using (await server.EnterGateAsync(cancellationToken))
+        {
+            await leftovers.ClearAsync(cancellationToken);
+            TakeBackIfCutShort();
+            var files = Directory.Files!;
+            if (server.Major != files.To)
+            {
+                if (ReadOldCheckpoint() != files.OldCheckpoint || !File.Exists(Path.Combine(Directory.Data.Copy, Control)))
+                {
+                    Undo_NeedsGate();
+                    throw server.Unavailable($"cannot change to version {files.To}: its files have changed since they were linked");
+                }
+
+                Directory.Write(files with { Stage = UpgradeStages.Swapping });
+                Configure_NeedsGate(Directory.Data.Copy, synchronousStandbyNames);
+                Rename(Control, DisabledControl);
+                var replacement = new DataReplacement(Directory.Swapped, server.Owner);
+                replacement.LinkCopy();
+                replacement.Swap(null);
+            }
+
+            Directory.Write(files with { Stage = UpgradeStages.Installed });
+        }
+
+        await (server.IsStandbyOnDisk() ? restore.SuspendForStartAsync(cancellationToken) : Task.CompletedTask);
+    }
+
+    internal async Task UndoAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        await PgUpgrade.EndLeftoversAsync(server, Directory.Data.Location, Directory.Data.Copy);
+        TakeBackIfCutShort();
+        Undo_NeedsGate();
+    }
+
+    private void Undo_NeedsGate()
+    {
+        var files = Directory.Files!;
+        if (server.Major == files.To && Read(Control) is { State: ControlState.ShutDown } now && now.CheckpointLsn == files.NewCheckpoint
+            && File.Exists(Path.Combine(Directory.Data.Old, DisabledControl)))
+        {
+            new DataReplacement(Directory.Swapped.ConvertAll(place => place with { IsReversed = true }), server.Owner).Swap(null);
+        }
+
+        if (server.Major == files.From && !File.Exists(server.InData(Control)))
+        {
+            Rename(DisabledControl, Control);
+        }
+
+        Directory.MarkObsolete();
+    }
+
+    private void Configure_NeedsGate(string copy, string? synchronousStandbyNames)
+    {
+        var data = Directory.Data.Location;
+        server.RememberConfigFile();
+        NodeFiles.LinkDirectories(data, copy, server.Owner);
+        NodeFiles.Copy(data, NodeFiles.Find(data).Except([ArchiveQueue.GapFile, .. ArchiveQueue.StateFiles]), copy, server.Owner);
+
+        // Physical slots do not survive, and a standby that names a missing one does not stream.
+        settings.Edit_NeedsGate(
+            conf => conf.Set("primary_slot_name", "")
+                | (synchronousStandbyNames is not null && conf.Set("synchronous_standby_names", synchronousStandbyNames)),
+            copy);
+        if (server.IsStandbyOnDisk())
+        {
+            DurableFile.Write(Path.Combine(copy, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
+        }
+        else
+        {
+            new DeposedMark(copy).Set();
+        }
+    }
+
+    private void TakeBackIfCutShort()
+    {
+        if (new BackupSwap(Directory.Data, server.Owner) is { IsCutShort: true } swap)
+        {
+            swap.TakeBack();
+        }
+    }
+
+    private ControlFile? Read(string name) =>
+        File.Exists(server.InData(name)) ? ControlFile.TryParse(File.ReadAllBytes(server.InData(name))) : null;
+
+    private void Rename(string from, string to)
+    {
+        using var rights = FileSystemIdentity.Of(server.Owner);
+        if (File.Exists(server.InData(from)))
+        {
+            File.Move(server.InData(from), server.InData(to), overwrite: true);
+            DurableFile.SyncParent(server.InData(to));
+        }
+    }
+}

@@ -1,0 +1,41 @@
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Reports what is left to do after a major upgrade.</summary>
+internal static class UpgradeCheckup
+{
+    public static IEnumerable<PreflightCheck> Run(ClusterView view)
+    {
+        if (view.Upgrade is { Phase: UpgradePhases.Upgraded } upgrade)
+        {
+            yield return new(
+                "UpgradeCompleted", CheckStatus.Warning, $"the upgrade to PostgreSQL {upgrade.To} is not completed: {Cost(view, upgrade)}",
+                "run Complete-PgClusterUpgrade when the applications work with the new version");
+        }
+
+        if (view.Upgrade is { RunsNewVersion: true, IsSettled: false, StatisticsError: var error })
+        {
+            yield return new(
+                "UpgradeStatistics", error is null ? CheckStatus.Warning : CheckStatus.Failed,
+                $"the planner's statistics have not been collected since the upgrade{(error is null ? "" : $": {error}")}",
+                error is null ? "wait until the leader has analyzed every database" : "correct that; the leader retries every minute");
+        }
+    }
+
+    /// <summary>Refuses an operation that would start or replace the data of the rollback node.</summary>
+    public static IEnumerable<PreflightCheck> Protect(ClusterView view, IEnumerable<string> nodes) =>
+        nodes.Where(node => view.Upgrade?.KeepsOldVersionOn(node) == true).Select(node => new PreflightCheck(
+            "UpgradeCompleted", CheckStatus.Failed, $"{node} keeps PostgreSQL {view.Upgrade!.From} for a rollback of the major upgrade",
+            "run Complete-PgClusterUpgrade, which starts it with the new version", Reason.NodeNeeded));
+
+    private static string Cost(ClusterView view, UpgradeRecord upgrade) =>
+        view.Nodes.FirstOrDefault(node => node.Name == upgrade.RollbackNode) switch
+        {
+            null => "the old data directories still use disk space",
+            { Postgres: { } server } node when server.SystemIdentifier != upgrade.OldIdentifier =>
+                $"{node.Name} has lost the data of version {upgrade.From}, so no rollback is possible",
+            var node => $"{node.Name} keeps version {upgrade.From} for a rollback, so at most {view.Nodes.Count - 1} of "
+                + $"{view.Nodes.Count} nodes have the current data",
+        };
+}

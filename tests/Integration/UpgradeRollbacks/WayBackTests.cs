@@ -1,0 +1,97 @@
+using PgCluster.Engine.State;
+using PgCluster.Tests.Integration.Backups;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.MajorUpgrade;
+
+namespace PgCluster.Tests.Integration.UpgradeRollbacks;
+
+/// <summary>The automatic return to the old version, and an operator's rollback.</summary>
+[Trait("Run", "all")]
+public sealed class WayBackTests
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task A_failure_before_the_first_write_returns_to_the_old_version_without_client_errors()
+    {
+        await using var lab = await MajorLab.StartAsync();
+
+        await lab.WrapAsync("pg_upgrade", """case "$*" in *--link*) $real "$@"; echo disk error; exit 1; esac""");
+        await ExpectReturnAsync(lab, "upgrade");
+
+        await lab.WrapAsync("pg_upgrade", "");
+        await ExpectReturnAsync(lab, "prove", step =>
+        {
+            if (step == "stop")
+            {
+                lab.SqlAsync("pg03", "SELECT pg_wal_replay_pause()").Wait(Token);
+            }
+        }, () => lab.SqlAsync("pg03", "SELECT pg_wal_replay_resume()"));
+
+        await lab.WrapAsync("postgres", $"""[ "$*" = "-D {lab.DataOf("pg01")}" ] && exit 1""");
+        await ExpectReturnAsync(lab, "stream");
+        Assert.Equal(UpgradePhases.RolledBack, (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Upgrade!.Phase);
+
+        // This pause outlasts failover.pause_expiry.
+        await UpgradeRefusalTests.SetWaitTimeoutAsync(lab, 50);
+        await lab.WrapAsync("pg_upgrade", """case "$*" in *--link*) sleep 600; esac""");
+        Assert.Equal(Reason.StepTimeout, (await ExpectReturnAsync(lab, "upgrade")).ErrorReason);
+    }
+
+    [Fact]
+    public async Task A_rollback_requires_consent_keeps_the_discarded_data_and_allows_another_upgrade()
+    {
+        await using var lab = await MajorLab.StartAsync();
+        await lab.WriteAsync("CREATE TABLE orders AS SELECT 'before' AS note");
+        var kept = (await lab.UpgradeAsync()).Upgrade!.RollbackNode!;
+        await lab.WriteAsync("UPDATE orders SET note = 'after'");
+        await lab.KillAsync("agent-" + kept);
+        await lab.StartAgentOfAsync(kept);
+        await lab.UntilHealthyAsync();
+
+        IOperation[] destructive =
+        [
+            await lab.Cluster.PrepareAsync(new StartRequest([kept], BackupLab.Patience, "", ""), Token),
+            await lab.Cluster.PrepareAsync(new RepairRequest { Node = kept, Method = RepairMethod.Clone }, Token),
+        ];
+        Assert.All(destructive, operation => Assert.Equal(Reason.NodeNeeded, operation.Plan.Refusal?.Reason));
+        Assert.Equal(Reason.DataLossNotAllowed, (await lab.PlanRollbackAsync(allowsDataLoss: false)).Plan.Refusal?.Reason);
+        await lab.ApplySettingsAsync(new() { ["transaction_timeout"] = "1h" });
+        Assert.Contains("transaction_timeout", (await lab.PlanRollbackAsync()).Plan.Refusal?.Message);
+        await lab.ApplySettingsAsync(new() { ["transaction_timeout"] = null });
+
+        await BackupLab.SucceedAsync(await lab.PlanRollbackAsync());
+
+        await lab.UntilAllRunAsync(15);
+        await lab.UntilAllAsync("TABLE orders", "before");
+        Assert.Equal(kept, await lab.PrimaryAsync());
+        var discarded = Assert.Single(Directory.GetDirectories(Path.GetDirectoryName(lab.DataOf("pg01"))!, "data.before-*"));
+        Assert.Equal(18, PostgresBinaries.ReadMajor(discarded));
+
+        await lab.UnderWritersAsync(() => lab.UpgradeAsync());
+        await lab.CompleteUpgradeAsync();
+        Assert.NotNull((await lab.PlanRollbackAsync()).Plan.Refusal);
+    }
+
+    private static async Task<OperationReport> ExpectReturnAsync(
+        MajorLab lab, string failingStep, Action<string>? onStep = null, Func<Task>? repair = null)
+    {
+        var (upgrade, report) = (await lab.PlanAsync(lab.Request), (OperationReport)null!);
+        await lab.UnderWritersAsync(async () => report = await upgrade.RunAsync(new Observer(onStep), Token));
+        Assert.True(report.Outcome == OperationOutcome.RolledBack, string.Join('\n', report.Steps.Select(s => $"{s.Name}: {s.Detail}")));
+        Assert.Equal((failingStep, "pg01"), (report.Steps.First(step => !step.Succeeded).Name, report.NewPrimary));
+        await (repair?.Invoke() ?? Task.CompletedTask);
+        await lab.UntilAllRunAsync(lab.Old);
+        return report;
+    }
+
+    private sealed class Observer(Action<string>? onStep) : IOperationObserver
+    {
+        public void StepStarting(PlanStep step, StepPhase phase) => onStep?.Invoke(step.Name);
+
+        public void StepFinished(StepReport report)
+        {
+        }
+    }
+}

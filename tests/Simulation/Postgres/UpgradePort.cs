@@ -1,0 +1,142 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Tests.Simulation.Postgres;
+
+internal sealed class UpgradePort(ServerAccess access) : IServerUpgrade
+{
+    public UpgradeFiles? Files => Disk.UpgradeFiles;
+
+    private Server Server => access.Server;
+
+    private Disk Disk => Server.Disk;
+
+    private Lsn? OldCheckpoint => Disk.Files is { IsShutDown: true } files && Server.Postmaster is null ? files.Checkpoint.Start : null;
+
+    public async Task PrepareAsync(string id, int to, CancellationToken cancellationToken)
+    {
+        await access.BeginAsync("initdb", cancellationToken);
+        await WriteAsync(new(id, Server.Files.Wal.System.Major, to, UpgradeStages.Prepared));
+    }
+
+    public Task DrainSlotsAsync(CancellationToken cancellationToken) => access.ConnectAsync(cancellationToken);
+
+    public async Task<UpgradedData> ConvertAsync(CancellationToken cancellationToken)
+    {
+        await access.BeginAsync("pg_upgrade", cancellationToken);
+        await WriteAsync(Files! with { Stage = UpgradeStages.Linking });
+        var (old, shared) = (Server.Files, Server.Files.Wal);
+        await WorkAsync();
+
+        // pg_upgrade runs the old server, whose WAL then differs from that of the standbys.
+        (old.Signal, old.IsShutDown) = (Signal.None, false);
+        await WorkAsync();
+        (old.Wal, old.IsShutDown) = (old.Checkpoint = old.Wal.AddCheckpoint(), true);
+        await WorkAsync();
+        old.IsDisabled = true;
+        await access.BeginAsync("link", cancellationToken);
+        await WorkAsync();
+        var wal = shared.Upgrade(new($"7{Server.World.Now.Ticks:D18}", Files!.To));
+        Disk.OtherVersion = new() { Wal = wal, Checkpoint = wal, LinkedTo = old };
+        return new(wal.System.Identifier, wal.Start);
+
+        async Task WorkAsync()
+        {
+            await Task.Delay(Server.World.Dice.Spread(Ms(200), Seconds(15)), access.Caller.Clock, cancellationToken);
+            await Disk.WriteAsync(access.Caller);
+            ThrowIfRunning();
+        }
+    }
+
+    public ReadOnlyMemory<byte> ReadPackage(long offset) => default;
+
+    public async Task LinkAsync(
+        UpgradeRecord upgrade, Func<long, Task<ReadOnlyMemory<byte>>> readPackage, CancellationToken cancellationToken)
+    {
+        await access.BeginAsync("link", cancellationToken);
+        await WriteAsync(new(upgrade.Id, upgrade.From, upgrade.To, UpgradeStages.Linking));
+        await readPackage(0);
+        var wal = Server.At(upgrade.Node).Disk.OtherVersion?.Wal ?? throw access.Unavailable("has received no package");
+        if (wal.Previous != Server.Files.Wal)
+        {
+            Server.World.Fail($"{Server.Name} links files that differ from the primary's");
+        }
+
+        Disk.OtherVersion = new() { Wal = wal, Checkpoint = wal, LinkedTo = Server.Files };
+    }
+
+    public async Task FlushAsync(CancellationToken cancellationToken)
+    {
+        await access.BeginAsync("flush the new version", cancellationToken);
+        await WriteAsync(
+            Files! with { Stage = UpgradeStages.Linked, OldCheckpoint = OldCheckpoint ?? throw access.Unavailable("was started") });
+    }
+
+    public Task KeepAsync(int incarnation, CancellationToken cancellationToken) =>
+        WriteAsync(Files! with { Stage = UpgradeStages.Kept, Incarnation = incarnation });
+
+    public async Task InstallAsync(string? synchronousStandbyNames, CancellationToken cancellationToken)
+    {
+        await access.BeginAsync("install the new version", cancellationToken);
+        ThrowIfRunning();
+        if (Disk.Files?.Wal.System.Major != Files!.To)
+        {
+            if (OldCheckpoint != Files.OldCheckpoint)
+            {
+                await UndoAsync(cancellationToken);
+                throw access.Unavailable("has changed since it was linked");
+            }
+
+            var (old, next) = (Server.Files, Disk.OtherVersion!);
+            await WriteAsync(Files with { Stage = UpgradeStages.Swapping });
+            old.IsDisabled = true;
+            await Disk.WriteAsync(access.Caller);
+            ThrowIfRunning();
+            next.Signal = old.Signal == Signal.Standby ? Signal.Standby : Signal.Deposed;
+            next.Configuration = old.Configuration with
+            {
+                Slot = "", SynchronousStandbyNames = synchronousStandbyNames ?? old.Configuration.SynchronousStandbyNames,
+            };
+            (Disk.Files, Disk.OtherVersion) = (next, old);
+        }
+
+        await WriteAsync(Files with { Stage = UpgradeStages.Installed });
+    }
+
+    public async Task UndoAsync(CancellationToken cancellationToken)
+    {
+        await access.BeginAsync("undo the upgrade", cancellationToken);
+        await Disk.WriteAsync(access.Caller);
+        Server.Kill("by its agent");
+        if (Disk.Files is { LinkedTo: { IsSpoiled: false } old } next && old == Disk.OtherVersion)
+        {
+            (Disk.Files, Disk.OtherVersion) = (old, next);
+            await Disk.WriteAsync(access.Caller);
+        }
+
+        Disk.Files?.IsDisabled = false;
+        await WriteAsync(Files! with { Stage = UpgradeStages.Obsolete });
+    }
+
+    public async Task RemoveAsync(UpgradeFiles files, CancellationToken cancellationToken)
+    {
+        await Disk.WriteAsync(access.Caller);
+        (Disk.UpgradeFiles, Disk.OtherVersion) = files == Files ? (null, null) : (Files, Disk.OtherVersion);
+    }
+
+    public Task AnalyzeAsync(bool isCoarse, CancellationToken cancellationToken) => access.ConnectAsync(cancellationToken);
+
+    private async Task WriteAsync(UpgradeFiles files)
+    {
+        await Disk.WriteAsync(access.Caller);
+        Disk.UpgradeFiles = files;
+    }
+
+    private void ThrowIfRunning()
+    {
+        if (Server.Postmaster is not null)
+        {
+            throw access.Unavailable("is running");
+        }
+    }
+}

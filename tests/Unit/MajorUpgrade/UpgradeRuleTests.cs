@@ -1,0 +1,112 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Tests.Unit.MajorUpgrade;
+
+/// <summary>pg01 is the primary, and pg03 is the rollback node.</summary>
+public sealed class UpgradeRuleTests
+{
+    private static readonly Lsn NewCheckpoint = new(900);
+
+    [Theory]
+    [InlineData("pg01", "begun", "linking", "old", "UndoUpgrade")]
+    [InlineData("pg02", "begun", "linked", "old", "UndoUpgrade")]
+    [InlineData("pg01", "begun", "obsolete", "old", "LeadAgain")]
+    [InlineData("pg02", "begun", null, "old", "Start")]
+    [InlineData("pg01", "upgraded", "linked", null, "InstallUpgrade")]
+    [InlineData("pg02", "upgraded", "swapping", "new", "InstallUpgrade")]
+    [InlineData("pg01", "upgraded", "installed", "new", "LeadAgain")]
+    [InlineData("pg02", "upgraded", "linking", "old", "UndoUpgrade")]
+    [InlineData("pg02", "upgraded", null, "old", "None")]
+    [InlineData("pg02", "upgraded", null, "another", "LeaveAlone")]
+    [InlineData("pg03", "upgraded", "linked", "old", "KeepOldVersion")]
+    [InlineData("pg03", "upgraded", "kept", "old", "None")]
+    [InlineData("pg03", "completed", "kept", "old", "InstallUpgrade")]
+    [InlineData("pg03", "rolled back", "kept", "old", "UndoUpgrade")]
+    [InlineData("pg02", "rolled back", "installed", "new", "UndoUpgrade")]
+    [InlineData("pg01", "rolled back", "obsolete", "new", "None")]
+    public void A_stopped_node_acts_on_the_record_and_its_disk(string node, string phase, string? stage, string? data, string expected) =>
+        Assert.Equal(expected, NodeRule.Decide(Stopped(node, phase, stage, data)).ToString());
+
+    [Theory]
+    [InlineData(7L, "None")]
+    [InlineData(8L, "EndUpgradeHold")]
+    [InlineData(null, "EndUpgradeHold")]
+    public void A_hold_lasts_as_long_as_its_own_lock(long? revision, string expected)
+    {
+        var s = Stopped("pg01", UpgradePhases.Begun, UpgradeStages.Linking, "old");
+
+        Assert.Equal(expected, NodeRule.Decide(s with { Upgrade = s.Upgrade! with { Hold = 7 }, LockRevision = revision }).ToString());
+    }
+
+    [Theory]
+    [InlineData("pg02", "Rejoin")]
+    [InlineData("pg03", "None")]
+    public void Old_data_is_replaced_except_on_the_rollback_node(string node, string expected)
+    {
+        var s = Stopped(node, UpgradePhases.Upgraded, null, "old") with { Leader = new("pg01", 1, "next"), LeaderIsPrimary = true };
+
+        Assert.Equal(expected, NodeRule.Decide(s).ToString());
+        Assert.Equal(NodeAction.StopOtherVersion, NodeRule.Decide(s with { Server = s.Server with { PostmasterPid = 5 } }));
+    }
+
+    [Fact]
+    public void The_rollback_node_stays_down_if_etcd_has_forgotten_the_cutover()
+    {
+        var s = Stopped("pg03", UpgradePhases.Begun, UpgradeStages.Kept, "old");
+
+        Assert.Equal(NodeAction.None, NodeRule.Decide(s));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(s with { Upgrade = null }));
+    }
+
+    [Fact]
+    public void A_failed_first_start_is_rolled_back_only_while_the_new_files_are_untouched()
+    {
+        var failed = Stopped("pg01", UpgradePhases.Upgraded, UpgradeStages.Installed, "new") with
+        {
+            LastLeader = new("pg01", 1, "next", Left: "it could not be started"),
+        };
+        NodeSituation[] touched =
+        [
+            failed with { Server = failed.Server with { State = NodeState.Crashed } },
+            failed with { Server = failed.Server with { Lsn = new Lsn(1000) } },
+            failed with { LastLeader = failed.LastLeader! with { Flushed = NewCheckpoint } },
+            failed with { LastLeader = failed.LastLeader! with { Node = "pg02", Timeline = 2 } },
+        ];
+
+        Assert.Equal(NodeAction.RollBackUpgrade, NodeRule.Decide(failed));
+        Assert.DoesNotContain(NodeAction.RollBackUpgrade, touched.Select(NodeRule.Decide));
+    }
+
+    [Theory]
+    [InlineData("prepared", "begun", true, false)]
+    [InlineData("prepared", "begun", false, true)]
+    [InlineData("kept", "completed", false, false)]
+    [InlineData("installed", "upgraded", false, false)]
+    [InlineData("installed", "rolled back", false, false)]
+    [InlineData("installed", "completed", true, true)]
+    public void The_second_directory_stays_while_it_may_be_needed(string stage, string phase, bool isLocked, bool expected)
+    {
+        var s = Stopped("pg01", phase, stage, "old");
+
+        Assert.Equal(expected, UpgradeRule.MayRemove(s.UpgradeFiles!, s.Upgrade, isLocked));
+    }
+
+    private static NodeSituation Stopped(string node, string phase, string? stage, string? data)
+    {
+        var last = new LastLeader("pg01", 1, "term", Left: "stopped");
+        var upgrade = new UpgradeRecord("id", phase, 15, 18, "old", "pg01", "term")
+        {
+            RollbackNode = "pg03", Cutover = phase == UpgradePhases.Begun ? null : new(default, new("new", NewCheckpoint), "", last, null),
+        };
+        var role = node == "pg01" ? NodeRole.Primary : NodeRole.Standby;
+        return new(node, new() { State = NodeState.Stopped, Role = role, SystemIdentifier = data, Timeline = 1, Lsn = NewCheckpoint })
+        {
+            Cluster = new(upgrade.Identifier, "shop", default, "") { Incarnation = upgrade.Cutover is null ? 1 : 2 },
+            Upgrade = upgrade,
+            UpgradeFiles = stage is null ? null : new("id", 15, 18, stage) { Incarnation = 2 },
+            LastLeader = last,
+            StoppedByAgent = true,
+        };
+    }
+}
