@@ -27,6 +27,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("topology", "Membership", "Topology"),
         new("roles", "Roles"),
         new("backups", "Backups"),
+        new("upgraded-backups", "UpgradedBackups"),
         new("recoveries", "Recoveries"),
         new("restores", "Restores"),
         new("settings", "Access", "Settings"),

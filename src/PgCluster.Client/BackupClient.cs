@@ -1,5 +1,6 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client;
 
@@ -11,7 +12,7 @@ internal sealed class BackupClient(ClusterConnection connection, ClusterSites si
     public async Task<(IReadOnlyList<ClusterBackup> Backups, IReadOnlyList<RestorableRange> Ranges, IReadOnlyList<string> Gaps)>
         ListAsync(CancellationToken cancellationToken)
     {
-        var survey = await (await BackupsAsync(cancellationToken)).SurveyAsync(cancellationToken);
+        var survey = SystemChoice.Listing(await (await BackupsAsync(cancellationToken)).SurveyAsync(cancellationToken));
         return (survey.Backups, survey.Ranges, survey.Gaps);
     }
 

@@ -34,6 +34,9 @@ public sealed record ClusterBackup
     /// <summary>When the last WAL segment was archived that continues the backup without a gap; null if it cannot be restored.</summary>
     public DateTimeOffset? RestorableUntil { get; init; }
 
+    /// <summary>The major version of PostgreSQL; null from an agent of version 0.2.0.</summary>
+    public int? MajorVersion { get; init; }
+
     /// <summary>The timeline on which the backup was taken.</summary>
     public int Timeline { get; init; }
 
@@ -62,10 +65,13 @@ public sealed record ClusterBackup
 /// <summary>A period for which the repository has a backup and all WAL.</summary>
 public sealed record RestorableRange
 {
+    /// <summary>The major version of PostgreSQL; null from an agent of version 0.2.0.</summary>
+    public int? MajorVersion { get; init; }
+
     /// <summary>The timeline whose history the range follows.</summary>
     public int Timeline { get; init; }
 
-    /// <summary>False for a timeline that the cluster abandoned in a restore or a failover.</summary>
+    /// <summary>False for a timeline that the cluster abandoned in a restore or a failover, or left in a major upgrade.</summary>
     public bool IsCurrent { get; init; }
 
     /// <summary>The end of the range's oldest backup.</summary>

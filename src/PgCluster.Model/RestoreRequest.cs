@@ -49,6 +49,9 @@ public sealed record RestorePlan
     /// <summary>The backup from which the recovery starts.</summary>
     public required string Label { get; init; }
 
+    /// <summary>The major version of PostgreSQL; null from an agent of version 0.2.0.</summary>
+    public int? MajorVersion { get; init; }
+
     /// <summary>The timeline whose history the recovery follows.</summary>
     public int Timeline { get; init; }
 
@@ -81,6 +84,9 @@ public sealed record RestoredServer(string Node, string Host, int Port, string L
 
     /// <summary>The time as of which the server has the data; null from an agent of version 0.2.0.</summary>
     public DateTimeOffset? ReachedAt { get; init; }
+
+    /// <summary>The major version of PostgreSQL; null from an agent of version 0.2.0.</summary>
+    public int? MajorVersion { get; init; }
 
     /// <summary>The timeline that the server has begun; null from an agent of version 0.2.0.</summary>
     public int? Timeline { get; init; }

@@ -21,7 +21,17 @@ internal sealed class ArchiveListing(PgBackRest engine)
     private long _turn;
 
     /// <param name="from">Earlier directories are not read.</param>
-    internal async Task<BackupCatalog> AddToAsync(BackupCatalog catalog, string archive, Lsn from, CancellationToken cancellationToken)
+    internal async Task<BackupCatalog> AddToAsync(BackupCatalog catalog, Lsn from, CancellationToken cancellationToken)
+    {
+        foreach (var id in catalog.Archives)
+        {
+            catalog = await AddToAsync(catalog, $"archive/{engine.Config.Stanza}/{id}", from, cancellationToken);
+        }
+
+        return catalog;
+    }
+
+    private async Task<BackupCatalog> AddToAsync(BackupCatalog catalog, string archive, Lsn from, CancellationToken cancellationToken)
     {
         var (size, entries) = (catalog.SegmentBytes, await ListAsync(archive, cancellationToken));
         string[] directories =
@@ -31,7 +41,7 @@ internal sealed class ArchiveListing(PgBackRest engine)
         ];
         var known = _complete.ToArray().IntersectBy(directories, one => one.Key).OrderBy(one => one.Value.Turn).Skip(VerifiedPerRead)
             .ToDictionary(one => one.Key, one => one.Value.Run);
-        List<WalRun> runs = [.. known.Values];
+        List<WalRun> runs = [.. catalog.Wal, .. known.Values];
         foreach (var batch in directories.Except(known.Keys).Chunk(engine.Config.Processes * 2))
         {
             runs.AddRange((await Task.WhenAll(batch.Select(one => ReadDirectoryAsync(one, size, cancellationToken)))).SelectMany(r => r));
@@ -47,7 +57,7 @@ internal sealed class ArchiveListing(PgBackRest engine)
             }
         }
 
-        return catalog with { Wal = Merge(runs), Histories = histories };
+        return catalog with { Wal = Merge(runs), Histories = [.. histories.UnionBy(catalog.Histories, history => history.Timeline)] };
     }
 
     internal async Task<List<RepositoryFile>> ListAsync(string path, CancellationToken cancellationToken)
@@ -63,9 +73,9 @@ internal sealed class ArchiveListing(PgBackRest engine)
         List<WalRun> merged = [];
         foreach (var run in runs.OrderBy(run => (run.Timeline, run.First)))
         {
-            if (merged is [.., var last] && last.Timeline == run.Timeline && run.First == last.Last + 1)
+            if (merged is [.., var last] && last.Timeline == run.Timeline && run.First <= last.Last + 1)
             {
-                merged[^1] = run with { First = last.First };
+                merged[^1] = run.Last <= last.Last ? last : run with { First = last.First };
             }
             else
             {

@@ -38,6 +38,7 @@ internal sealed class BackupFiles(ServerInstance server, PgBackRest engine)
         ClusterBackup backup, IReadOnlyList<BackupLocation> places, Action<int> progress, CancellationToken cancellationToken)
     {
         var data = places[0];
+        RemoveOtherVersions(backup, places);
         var isDelta = places.Any(place => Directory.EnumerateFileSystemEntries(place.Copy).Any());
         if (isDelta)
         {
@@ -84,5 +85,14 @@ internal sealed class BackupFiles(ServerInstance server, PgBackRest engine)
             };
             await ProgramRunner.RunAsync(copy, Timeout.InfiniteTimeSpan, server.Time, cancellationToken);
         }
+    }
+
+    /// <summary>A tablespace has a directory for each major version, and a delta restore ignores those of the other versions.</summary>
+    private void RemoveOtherVersions(ClusterBackup backup, IReadOnlyList<BackupLocation> places)
+    {
+        using var rights = FileSystemIdentity.Of(server.Owner);
+        places.Where(place => place.IsTablespace).SelectMany(place => Directory.GetDirectories(place.Copy, "PG_*"))
+            .Where(path => !Path.GetFileName(path).StartsWith($"PG_{backup.MajorVersion}_", StringComparison.Ordinal)).ToList()
+            .ForEach(path => Directory.Delete(path, recursive: true));
     }
 }

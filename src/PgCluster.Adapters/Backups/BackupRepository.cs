@@ -8,6 +8,9 @@ namespace PgCluster.Adapters.Backups;
 /// <summary>A pgBackRest repository.</summary>
 internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBackRest engine, ArchiveSettings settings) : IBackupRepository
 {
+    // The highest retention that pgBackRest accepts.
+    private const int All = 9999999;
+
     private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(30);
     private static readonly TimeSpan ArchiveTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
@@ -29,8 +32,22 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
 
     public TimelineHistory ReadLocalHistory(int timeline) => LocalWal.ReadHistory(server.InData("pg_wal"), timeline);
 
-    public Task CreateStanzaAsync(bool isUpgrade, CancellationToken cancellationToken) =>
-        engine.QueryAsync([isUpgrade ? "stanza-upgrade" : "stanza-create"], cancellationToken);
+    public async Task CreateStanzaAsync(bool isUpgrade, CancellationToken cancellationToken)
+    {
+        for (var began = server.Time.GetTimestamp(); ; await Task.Delay(PollInterval * 10, server.Time, cancellationToken))
+        {
+            try
+            {
+                await engine.QueryAsync([isUpgrade ? "stanza-upgrade" : "stanza-create"], cancellationToken);
+                WakeArchiver();
+                return;
+            }
+            catch (PgClusterException) when (isUpgrade && server.Time.GetElapsedTime(began) < ArchiveTimeout)
+            {
+                // The archiver fails until the stanza is upgraded, and holds pgBackRest's lock during each attempt.
+            }
+        }
+    }
 
     public async Task BackUpAsync(
         BackupType type, string? requestId, bool isExtra, Action<int> progress, CancellationToken cancellationToken)
@@ -72,25 +89,37 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
 
     public async Task ExpireAsync(int fullBackups, CancellationToken cancellationToken)
     {
-        if (engine.HasGeneratedConfig)
+        if (!engine.HasGeneratedConfig && await IsExpiryDisabledAsync(cancellationToken))
         {
-            var keys = (await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken)).Repositories;
-            var options = keys.Select(key => $"repo{key}-retention-full").Where(name => engine.Config.Option(name) is null);
-            await engine.ExpireAsync([.. options.Select(name => $"--{name}={fullBackups}")], cancellationToken);
+            return;
         }
-        else if (!await IsExpiryDisabledAsync(cancellationToken))
+
+        var catalog = await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken);
+        string[] retention = [.. catalog.Repositories.Select(key => $"repo{key}-retention-full")
+            .Where(name => engine.HasGeneratedConfig && engine.Config.Option(name) is null).Select(name => $"--{name}={fullBackups}")];
+        if (MustKeepWal(catalog))
         {
-            await engine.ExpireAsync([], cancellationToken);
+            await engine.ExpireAsync(
+                [.. retention, .. catalog.Repositories.Select(key => $"--repo{key}-retention-archive={All}")], cancellationToken);
+            catalog = await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken);
         }
+
+        await (MustKeepWal(catalog) ? Task.CompletedTask : engine.ExpireAsync(retention, cancellationToken));
     }
 
-    public Task RemoveAsync(BackupCatalog catalog, ClusterBackup backup, CancellationToken cancellationToken)
+    public async Task RemoveAsync(BackupCatalog catalog, ClusterBackup backup, CancellationToken cancellationToken)
     {
         // pgBackRest also applies the retention. This one keeps every other backup, and the WAL from the oldest of them on.
         var (key, left) = (catalog.Repositories[0], catalog.FullBackupsOfAllSystems - (backup.Type == BackupType.Full ? 1 : 0));
-        string[] retention = ["full-type=count", "full=9999999", "diff=9999999", "archive-type=full", $"archive={left}"];
-        return engine.ExpireAsync(
-            [$"--repo={key}", "--set=" + backup.Label, .. retention.Select(one => $"--repo{key}-retention-{one}")], cancellationToken);
+        await engine.ExpireAsync(["--set=" + backup.Label, .. Retention(MustKeepWal(catalog) ? All : left)], cancellationToken);
+        if (MustKeepWal(catalog) && !MustKeepWal(await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken)))
+        {
+            await engine.ExpireAsync([.. Retention(left)], cancellationToken);
+        }
+
+        IEnumerable<string> Retention(int wal) =>
+            new[] { "full-type=count", $"full={All}", $"diff={All}", "archive-type=full", $"archive={wal}" }
+                .Select(one => $"--repo{key}-retention-{one}").Prepend($"--repo={key}");
     }
 
     public async Task ArchiveCurrentWalAsync(CancellationToken cancellationToken)
@@ -110,6 +139,12 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
                     Reason.BackupFailed, $"{server.Options.NodeName} did not archive WAL segment {segment} in time"));
         }
     }
+
+    /// <summary>
+    /// pgBackRest expires each directory of the archive by its own backups. After a return to a former system, it would remove the WAL
+    /// between that return and the next backup, which the earlier backups need.
+    /// </summary>
+    private static bool MustKeepWal(BackupCatalog catalog) => catalog.Systems.Any(system => system.HasSplitWal);
 
     private async Task CopyAsync(string[] arguments, Action<int> progress, CancellationToken cancellationToken)
     {

@@ -31,18 +31,28 @@ internal static class CatalogReader
     private static async Task<BackupCatalog> ReadCatalogAsync(PgBackRest engine, CatalogDepth depth, CancellationToken cancellationToken)
     {
         // With the default timeout, pgBackRest retries an unreachable repository for minutes.
-        var (catalog, archiveId) = ParseInfo(await engine.QueryAsync(["--io-timeout=10", "info", "--output=json"], cancellationToken));
-        if (archiveId is null || depth == CatalogDepth.Backups)
+        var catalog = ParseInfo(await engine.QueryAsync(["--io-timeout=10", "info", "--output=json"], cancellationToken));
+        if (catalog.Systems.All(system => system.Archives.Count == 0) || depth == CatalogDepth.Backups)
         {
             return catalog;
         }
 
         // The info command lists a backup even if its directory was deleted.
-        var present = (await engine.Archive.ListAsync($"backup/{engine.Config.Stanza}", cancellationToken)).Select(entry => entry.Name);
-        var missing = BackupChain.WithDependents(catalog.Backups, catalog.Backups.Select(backup => backup.Label).Except(present));
-        var from = depth == CatalogDepth.RecentWal && catalog.Backups is [.., var newest] ? Lsn.Parse(newest.StartLsn) : Lsn.Zero;
-        return await engine.Archive.AddToAsync(
-            catalog with { IncompleteBackups = missing }, $"archive/{engine.Config.Stanza}/{archiveId}", from, cancellationToken);
+        var present = (await engine.Archive.ListAsync($"backup/{engine.Config.Stanza}", cancellationToken)).ConvertAll(entry => entry.Name);
+        List<BackupCatalog> former = [];
+        foreach (var system in catalog.Former)
+        {
+            former.Add(system.Backups.Count == 0 ? system : await AddWalAsync(system));
+        }
+
+        return await AddWalAsync(catalog with { Former = former });
+
+        Task<BackupCatalog> AddWalAsync(BackupCatalog system)
+        {
+            var missing = BackupChain.WithDependents(system.Backups, system.Backups.Select(backup => backup.Label).Except(present));
+            var from = depth == CatalogDepth.RecentWal && system.Backups is [.., var newest] ? Lsn.Parse(newest.StartLsn) : Lsn.Zero;
+            return engine.Archive.AddToAsync(system with { IncompleteBackups = missing }, from, cancellationToken);
+        }
     }
 
     /// <summary>The tablespaces of a backup: the link in pg_tblspc, and its target.</summary>
@@ -57,43 +67,51 @@ internal static class CatalogReader
             : [];
     }
 
-    /// <summary>The catalog without its WAL, and the archive's directory. Only the first repository of a stanza is used.</summary>
-    internal static (BackupCatalog Catalog, string? ArchiveId) ParseInfo(string json)
+    /// <summary>The catalog without its WAL. Only the first repository of a stanza is used.</summary>
+    internal static BackupCatalog ParseInfo(string json)
     {
         using var info = ParseJson(json);
         var stanza = Stanza(info);
         int[] repositories = [.. stanza.GetProperty("repo").EnumerateArray().Select(one => one.GetProperty("key").GetInt32())];
-        var repository = repositories[0];
-        var systems = stanza.GetProperty("db").EnumerateArray().Where(db => db.GetProperty("repo-key").GetInt32() == repository).ToList();
-        if (systems.Count == 0)
+        var systems = stanza.GetProperty("db").EnumerateArray().Where(db => RepositoryOf(db) == repositories[0]).OrderBy(IdOf)
+            .GroupBy(db => db.GetProperty("system-id").GetRawText()).OrderBy(entries => entries.Max(IdOf))
+            .Select(entries => ParseSystem(stanza, entries.Key, [.. entries])).ToList();
+        return systems.Count == 0 ? new(null) : systems[^1] with
         {
-            return (new(null), null);
-        }
-
-        var system = systems.MaxBy(db => db.GetProperty("id").GetInt32());
-        var backups = stanza.GetProperty("backup").EnumerateArray().Where(IsOfSystem)
-            .Where(backup => backup.TryGetProperty("lsn", out _)
-                && backup.GetProperty("archive").GetProperty("start").GetString() is not null)
-            .ToList();
-        var catalog = new BackupCatalog(system.GetProperty("system-id").GetRawText())
-        {
-            MajorVersion = (int)double.Parse(system.GetProperty("version").GetString()!, CultureInfo.InvariantCulture),
-            Backups = [.. backups.Select(ToBackup)],
+            Former = systems[..^1],
             Repositories = repositories,
             HasNewRepository = stanza.GetProperty("repo").EnumerateArray()
                 .Any(one => one.GetProperty("status").GetProperty("code").GetInt32() == NoStanza),
             FullBackupsOfAllSystems = stanza.GetProperty("backup").EnumerateArray().Count(one =>
-                IsInRepository(one) && one.GetProperty("type").GetString() == "full"),
-            ExtraBackups = [.. backups.Where(one => Annotation(one, ExtraAnnotation) is not null).Select(one => ToBackup(one).Label)],
+                RepositoryOf(one.GetProperty("database")) == repositories[0] && one.GetProperty("type").GetString() == "full"),
         };
-        var archive = stanza.GetProperty("archive").EnumerateArray().Where(IsOfSystem).Select(one => one.GetProperty("id").GetString());
-        return (backups.Count == 0 ? catalog : catalog with { SegmentBytes = SegmentBytesOf(backups[0]) }, archive.FirstOrDefault());
-
-        bool IsInRepository(JsonElement item) => item.GetProperty("database").GetProperty("repo-key").GetInt32() == repository;
-
-        bool IsOfSystem(JsonElement item) => IsInRepository(item)
-            && item.GetProperty("database").GetProperty("id").GetInt32() == system.GetProperty("id").GetInt32();
     }
+
+    /// <param name="entries">The entries of the system in the stanza's history, oldest first.</param>
+    private static BackupCatalog ParseSystem(JsonElement stanza, string identifier, JsonElement[] entries)
+    {
+        var major = (int)double.Parse(entries[0].GetProperty("version").GetString()!, CultureInfo.InvariantCulture);
+        var backups = stanza.GetProperty("backup").EnumerateArray().Where(IsOfSystem)
+            .Where(backup => backup.TryGetProperty("lsn", out _)
+                && backup.GetProperty("archive").GetProperty("start").GetString() is not null)
+            .ToList();
+        var catalog = new BackupCatalog(identifier)
+        {
+            MajorVersion = major,
+            Backups = [.. backups.Select(one => ToBackup(one) with { MajorVersion = major })],
+            ExtraBackups = [.. backups.Where(one => Annotation(one, ExtraAnnotation) is not null).Select(one => ToBackup(one).Label)],
+            Archives = [.. stanza.GetProperty("archive").EnumerateArray().Where(IsOfSystem).Select(a => a.GetProperty("id").GetString()!)],
+            HasSplitWal = backups.Exists(one => IdOf(one.GetProperty("database")) != IdOf(entries[^1])),
+        };
+        return backups.Count == 0 ? catalog : catalog with { SegmentBytes = SegmentBytesOf(backups[0]) };
+
+        bool IsOfSystem(JsonElement item) => item.GetProperty("database") is var database
+            && entries.Any(entry => IdOf(entry) == IdOf(database) && RepositoryOf(entry) == RepositoryOf(database));
+    }
+
+    private static int IdOf(JsonElement database) => database.GetProperty("id").GetInt32();
+
+    private static int RepositoryOf(JsonElement database) => database.GetProperty("repo-key").GetInt32();
 
     /// <summary>An error about a file that cannot be decrypted quotes its bytes, and does not escape control characters.</summary>
     private static JsonDocument ParseJson(string json) =>

@@ -3,18 +3,19 @@ using System.Globalization;
 using System.Numerics;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 
 /// <summary>
-/// pgBackRest selects the archive by the system identifier in a pg_control. Before a backup is restored, the node has only its own, which
-/// may be damaged or of another system. This class writes a pg_control that serves only for that selection.
+/// pgBackRest selects the archive by the version and the system identifier in a pg_control. Before a backup is restored, the node has only
+/// its own, which may be damaged or of another system. This class writes a pg_control that serves only for that selection.
 /// </summary>
 internal static class ControlStandIn
 {
     private const string ControlPath = "global/pg_control";
 
-    internal static async Task WriteAsync(ServerInstance server, string directory, string system, CancellationToken cancellationToken)
+    internal static async Task WriteAsync(ServerInstance server, string directory, WalSpan span, CancellationToken cancellationToken)
     {
         var (file, own) = (Path.Combine(directory, ControlPath), server.InData(ControlPath));
         if (File.Exists(file))
@@ -22,10 +23,11 @@ internal static class ControlStandIn
             return;
         }
 
-        var bytes = File.Exists(own) ? await File.ReadAllBytesAsync(own, cancellationToken) : [];
+        var version = new BackupVersion(server, span.MajorVersion);
+        var bytes = version.IsOwn && File.Exists(own) ? await File.ReadAllBytesAsync(own, cancellationToken) : [];
         if (FindChecksum(bytes) == 0)
         {
-            await using var empty = new TemporaryServer(server, "control", null);
+            await using var empty = new TemporaryServer(version.Programs, "control", null);
             await ProgramRunner.RunCheckedAsync(
                 empty.Command("initdb", ["--no-sync", empty.DataDirectory]), Reason.RestoreFailed, TimeSpan.FromMinutes(5), server.Time,
                 cancellationToken);
@@ -33,7 +35,7 @@ internal static class ControlStandIn
         }
 
         var offset = FindChecksum(bytes);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes, ulong.Parse(system, CultureInfo.InvariantCulture));
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, ulong.Parse(span.SystemIdentifier, CultureInfo.InvariantCulture));
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(offset), Checksum(bytes, offset));
         PrivateDirectory.Create(Path.GetDirectoryName(file)!, server.Owner);
         DurableFile.Write(file, bytes, ServerInstance.PrivateFile, server.Owner);

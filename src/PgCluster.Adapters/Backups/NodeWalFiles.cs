@@ -41,8 +41,13 @@ internal sealed class NodeWalFiles(ServerInstance server, PgBackRest engine) : I
         return file;
     });
 
-    public Task ArchiveAsync(string directory, string name, CancellationToken cancellationToken) =>
-        engine.PushAsync(Path.Combine(directory, name), cancellationToken);
+    public Task ArchiveAsync(string directory, string name, CancellationToken cancellationToken)
+    {
+        // pgBackRest compares the stanza with the pg_control in pg1-path, and the node's own may be of another version by now.
+        var data = Path.GetDirectoryName(directory)!;
+        return engine.PushAsync(
+            Path.Combine(directory, name), cancellationToken, BackupVersion.Of(server, data).IsOwn ? [] : ["--pg1-path=" + data]);
+    }
 
     private static bool IsWalFile(string name) =>
         name.Split('.') is [{ Length: 24 }] or [{ Length: 8 }, "history"] && name.Split('.')[0].All(char.IsAsciiHexDigitUpper);

@@ -58,8 +58,8 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
     internal async Task<Version> ReadVersionAsync(CancellationToken cancellationToken) => Version.Parse(
         VersionNumber().Match(await RunAsync(new ProgramCommand(Program, ["version"]), QueryTimeout, cancellationToken)).Value);
 
-    internal Task PushAsync(string file, CancellationToken cancellationToken) =>
-        QueryAsync(["--no-archive-async", "archive-push", Path.GetFullPath(file)], cancellationToken);
+    internal Task PushAsync(string file, CancellationToken cancellationToken, params string[] options) =>
+        QueryAsync([.. options, "--no-archive-async", "archive-push", Path.GetFullPath(file)], cancellationToken);
 
     /// <summary>Runs a short command, and returns its output.</summary>
     internal Task<string> QueryAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>

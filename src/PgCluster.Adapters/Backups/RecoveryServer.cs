@@ -17,7 +17,9 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
 
     private bool _hasStarted;
 
-    public TemporaryServer Temporary { get; } = new(server, "restore", directory, home);
+    public BackupVersion Version { get; } = BackupVersion.Of(server, directory);
+
+    public TemporaryServer Temporary { get; } = new(BackupVersion.Of(server, directory).Programs, "restore", directory, home);
 
     public string DataDirectory => directory;
 
@@ -88,7 +90,7 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
     }
 
     public Task<ControlData> ReadControlAsync(CancellationToken cancellationToken) =>
-        ControlData.ReadAsync(directory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
+        ControlData.ReadAsync(directory, Version.Programs.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
 
     public async ValueTask DisposeAsync()
     {
@@ -112,8 +114,9 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
         }
 
         var (control, file) = (await ReadControlAsync(cancellationToken), Path.Combine(Temporary.Home, "postgresql.conf"));
-        var settings = new RecoverySettings(server, target, pauses);
-        Temporary.Write(file, await settings.RenderAsync(RestoreCommand, control.Limits, cancellationToken));
+        var settings = new RecoverySettings(server, Version.Programs.Major, target, pauses);
+        var inherited = Version.IsOwn ? settings.Includes : await Version.ReadAcceptedSettingsAsync(Temporary, cancellationToken);
+        Temporary.Write(file, inherited + await settings.RenderAsync(RestoreCommand, control.Limits, cancellationToken));
         Temporary.Write(Path.Combine(directory, "recovery.signal"), "");
         DurableFile.Delete(Path.Combine(directory, ServerInstance.StandbySignal));
         ServerSettings.RemoveFrom(directory);

@@ -10,7 +10,7 @@ namespace PgCluster.Adapters.Backups;
 /// The configuration of a recovery. It begins with the node's own, because the data may need its libraries and limits, and because a
 /// setting such as track_commit_timestamp deletes data when it is off. Everything that acts outside the server is then disabled.
 /// </summary>
-internal sealed class RecoverySettings(ServerInstance server, RecoveryTarget target, bool pauses)
+internal sealed class RecoverySettings(ServerInstance server, int? major, RecoveryTarget target, bool pauses)
 {
     private const int PagesPerMegabyte = 128;
 
@@ -20,6 +20,11 @@ internal sealed class RecoverySettings(ServerInstance server, RecoveryTarget tar
         "recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid",
     ];
 
+    /// <summary>The lines that read the node's own configuration.</summary>
+    internal string Includes => $"{PostgresAutoConf.Line("include", server.MainConfigFile)}\n"
+        + $"{PostgresAutoConf.Line("include_if_exists", server.InData(ServerSettings.FileName))}\n";
+
+    /// <summary>The lines that follow the node's own configuration.</summary>
     /// <param name="limits">The limits in pg_control, such as max_connections.</param>
     internal async Task<string> RenderAsync(
         string restoreCommand, IReadOnlyDictionary<string, long> limits, CancellationToken cancellationToken)
@@ -28,7 +33,6 @@ internal sealed class RecoverySettings(ServerInstance server, RecoveryTarget tar
         var buffers = Math.Min(await ReadAsync("shared_buffers"), HostMemory.ReadMegabytes()["MemTotal"] / 16 * PagesPerMegabyte);
         List<(string Name, string Value)> settings =
         [
-            ("include", server.MainConfigFile), ("include_if_exists", server.InData(ServerSettings.FileName)),
             ("shared_buffers", Text(buffers)), ("huge_pages", "off"), ("pg_prewarm.autoprewarm", "off"), ("wal_keep_size", "0"),
             ("log_min_messages", "warning"), ("log_statement", "none"), ("log_min_duration_statement", "-1"), ("log_timezone", "UTC"),
             .. limits.Where(_ => pauses).Select(limit => (limit.Key, Text(limit.Value))),
@@ -49,7 +53,6 @@ internal sealed class RecoverySettings(ServerInstance server, RecoveryTarget tar
 
     private IEnumerable<(string, string)> Isolation()
     {
-        var major = PostgresBinaries.ReadMajor(server.Options.DataDirectory);
         return
         [
             .. Cleared.Select(name => (name, "")), ("ssl", "off"), ("autovacuum", "off"), ("max_logical_replication_workers", "0"),

@@ -58,7 +58,7 @@ internal sealed class RestoredCopy : IRestoredCopy
         }
 
         var timeouts = PostgresBinaries.ReadMajor(Directory) >= 17 ? " -c transaction_timeout=0" : "";
-        await _server.Tools().RunAsync(
+        await Recovery.Version.Programs.Tools().RunAsync(
             "pg_amcheck",
             [
                 "--all", "--install-missing", "--no-password", "--host=" + Recovery.Temporary.Home, "--username=" + _server.Options.User,
@@ -81,8 +81,7 @@ internal sealed class RestoredCopy : IRestoredCopy
 
     public async Task<(int Timeline, string SystemIdentifier)> PrepareAsync(string restoreId, CancellationToken cancellationToken)
     {
-        var archived = (await CatalogReader.ReadAsync(_engine, CatalogDepth.RecentWal, cancellationToken))
-            .Histories.Select(h => TimelineHistory.FileName(h.Timeline));
+        var catalog = await CatalogReader.ReadAsync(_engine, CatalogDepth.RecentWal, cancellationToken);
         await SetPasswordsAsync(cancellationToken);
         await Recovery.Temporary.StopAsync(cancellationToken);
         var data = await Recovery.ReadControlAsync(cancellationToken);
@@ -92,10 +91,12 @@ internal sealed class RestoredCopy : IRestoredCopy
                 Reason.RestoreFailed, $"the restored server did not shut down cleanly (state {data.Control.State})");
         }
 
-        QueueNewTimeline(data, _skipped.Except(archived));
+        var system = data.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture);
+        var archived = catalog.Systems.Where(one => one.SystemIdentifier == system).SelectMany(one => one.Histories);
+        QueueNewTimeline(data, _skipped.Except(archived.Select(history => TimelineHistory.FileName(history.Timeline))));
         DurableFile.Delete(Path.Combine(Directory, "postmaster.opts"));
         _places.PreparedFor = restoreId;
-        return (data.Control.Timeline, data.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture));
+        return (data.Control.Timeline, system);
     }
 
     public SideServerRecord Describe() => new(Server, Recovery.Temporary.Home, _skipped);
@@ -123,6 +124,7 @@ internal sealed class RestoredCopy : IRestoredCopy
         Server = new(_server.Options.NodeName, _server.Options.Host, Recovery.Port, plan.Backup.Label, reached!)
         {
             LastCommitAt = DateTimeOffset.TryParse(commit, CultureInfo.InvariantCulture, out var time) ? time : null,
+            MajorVersion = plan.Backup.MajorVersion,
             Timeline = LocalWal.NewestTimeline(Directory, plan.Target.Timeline),
         };
     }

@@ -20,6 +20,9 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
     public Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken) =>
         new DataSurveyor(server, database => server.Options with { Database = database }).ReadAsync(cancellationToken);
 
+    public Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken) =>
+        new BackupVersion(server, major).RequireAsync(asOwnServer, cancellationToken);
+
     public async Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken) => _files.Reserve(
         $"the restore of {backup.Label}", backup.DatabaseBytes - (isInPlace ? _relations.Bytes : 0),
         _places.Create(backup.Label, await CatalogReader.ReadTablespacesAsync(engine, backup.Label, cancellationToken)));
@@ -71,8 +74,8 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
     }
 
     public Task CopySideServerAsync(
-        string restoreId, UpstreamAddress node, int port, Action<string> progress, CancellationToken cancellationToken) =>
-        standbyCopy.TakeAsync(restoreId, node, port, progress, cancellationToken);
+        string restoreId, UpstreamAddress node, RestoredServer source, Action<string> progress, CancellationToken cancellationToken) =>
+        standbyCopy.TakeAsync(restoreId, node, source, progress, cancellationToken);
 
     public async Task PrepareReinitializationAsync(RestoreRecord restore, CancellationToken cancellationToken)
     {

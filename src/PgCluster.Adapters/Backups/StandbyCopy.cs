@@ -21,16 +21,16 @@ internal sealed class StandbyCopy(ServerInstance server, UpstreamConfig upstream
 
     /// <inheritdoc cref="IServerRestore.CopySideServerAsync"/>
     internal async Task TakeAsync(
-        string restoreId, UpstreamAddress node, int port, Action<string> progress, CancellationToken cancellationToken)
+        string restoreId, UpstreamAddress node, RestoredServer source, Action<string> progress, CancellationToken cancellationToken)
     {
-        var link = (await upstreams.LinkAsync(node, cancellationToken)).AtPort(port);
+        var link = (await upstreams.LinkAsync(node, cancellationToken)).AtPort(source.Port);
         var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
         var own = BackupLocation.Find(server.Options.DataDirectory);
         var places = _places.Create("the side server", [.. tablespaces.Select(theirs => own.Find(ours => ours.Link == theirs.Link)
             ?? throw new PgClusterException(Reason.RestoreFailed, $"{server.Options.NodeName} lacks the tablespace {theirs.Link}"))]);
         files.Reserve("a copy of the side server", await link.ReadSizeAsync(cancellationToken), places);
         await BaseBackup.RunAsync(
-            link, server.Tools(), places, tablespaces,
+            link, new BackupVersion(server, source.MajorVersion).Programs.Tools(), places, tablespaces,
             copied => progress(string.Create(CultureInfo.InvariantCulture, $"copying the side server, {copied.BytesDone >> 20} MiB")),
             cancellationToken);
         _places.PreparedFor = $"{Accepted} of {restoreId}";

@@ -90,7 +90,7 @@ internal sealed class WalLandmarks(ServerInstance server, PgBackRest engine, Res
 
     private async Task GetAsync(WalSpan span, string file, CancellationToken cancellationToken)
     {
-        await ControlStandIn.WriteAsync(server, Scratch, span.SystemIdentifier, cancellationToken);
+        await ControlStandIn.WriteAsync(server, Scratch, span, cancellationToken);
         await engine.QueryAsync(
             ["--pg1-path=" + Scratch, "--no-archive-async", "archive-get", Path.GetFileName(file), file], cancellationToken);
     }

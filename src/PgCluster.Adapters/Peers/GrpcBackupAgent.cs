@@ -23,6 +23,9 @@ internal sealed class GrpcBackupAgent(string node, BackupAgent.BackupAgentClient
         (await CallAsync(agent.ReadWalAsync(new() { Directory = directory, Name = name, Offset = offset }, null, null, cancellationToken)))
             .Content.Memory;
 
+    public Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken) =>
+        CallAsync(agent.RequireVersionAsync(new() { Major = major, AsOwnServer = asOwnServer }, cancellationToken: cancellationToken));
+
     public Task RemoveBackupAsync(IReadOnlyList<string> confirmed, CancellationToken cancellationToken) =>
         CallAsync(agent.RemoveBackupAsync(new() { Labels = { confirmed } }, cancellationToken: cancellationToken));
 

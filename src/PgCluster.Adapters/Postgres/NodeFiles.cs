@@ -61,6 +61,25 @@ internal static class NodeFiles
         Copy(saved, own, dataDirectory, owner);
     }
 
+    /// <summary>The existing files that a line of a configuration file includes, in order; null for any other kind of line.</summary>
+    internal static IEnumerable<string>? IncludedBy(string line, string file)
+    {
+        var words = line.TrimStart();
+        if (!words.StartsWith("include", StringComparison.OrdinalIgnoreCase)
+            || words.IndexOfAny([' ', '\t', '\'', '=']) is not (> 0 and var end))
+        {
+            return null;
+        }
+
+        var value = words[end..].TrimStart(' ', '\t', '=');
+        var path = value.StartsWith('\'') ? value[1..].Split('\'')[0] : value.Split(' ', '\t', '#')[0];
+        var full = Path.GetFullPath(path, Path.GetDirectoryName(file)!);
+        var included = !words.StartsWith("include_dir", StringComparison.OrdinalIgnoreCase) ? [full]
+            : Directory.Exists(full) ? Directory.GetFiles(full, "*.conf")
+            : [];
+        return included.Where(File.Exists).Order(StringComparer.Ordinal);
+    }
+
     private static IEnumerable<string> TopLevel(string dataDirectory) =>
         new DirectoryInfo(dataDirectory).EnumerateFiles()
             .Where(file => !ServersOwn.Contains(file.Name) && Posix.IsFileOrLink(file.FullName)
@@ -80,26 +99,11 @@ internal static class NodeFiles
             return;
         }
 
-        foreach (var line in File.ReadLines(file))
+        foreach (var one in File.ReadLines(file).SelectMany(line => IncludedBy(line, file) ?? []))
         {
-            var words = line.TrimStart();
-            var isDirectory = words.StartsWith("include_dir", StringComparison.OrdinalIgnoreCase);
-            if (!words.StartsWith("include", StringComparison.OrdinalIgnoreCase)
-                || words.IndexOfAny([' ', '\t', '\'', '=']) is not (> 0 and var end))
+            if (AncestorThatIs(dataDirectory, one) is { } ancestor && found.Add(Path.GetRelativePath(ancestor, one)))
             {
-                continue;
-            }
-
-            var value = words[end..].TrimStart(' ', '\t', '=');
-            var path = value.StartsWith('\'') ? value[1..].Split('\'')[0] : value.Split(' ', '\t', '#')[0];
-            var full = Path.GetFullPath(path, Path.GetDirectoryName(file)!);
-            var included = !isDirectory ? [full] : Directory.Exists(full) ? Directory.GetFiles(full, "*.conf") : [];
-            foreach (var one in included.Where(File.Exists))
-            {
-                if (AncestorThatIs(dataDirectory, one) is { } ancestor && found.Add(Path.GetRelativePath(ancestor, one)))
-                {
-                    AddIncluded(dataDirectory, one, found, depth + 1);
-                }
+                AddIncluded(dataDirectory, one, found, depth + 1);
             }
         }
     }

@@ -74,10 +74,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
                 }
             }
 
-            var prerequisites = new StartPrerequisites(
-                options.DataDirectory, owner, name => ReadValueAsync(name, cancellationToken),
-                () => FindLibraryDirectoryAsync(cancellationToken));
-            await foreach (var unmet in prerequisites.FindObstaclesAsync())
+            await foreach (var unmet in Prerequisites(cancellationToken).FindObstaclesAsync())
             {
                 obstacles.Add(unmet);
             }
@@ -130,6 +127,15 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
             : null;
     }
 
+    /// <summary>Why these programs would not start with this configuration if the data directory were of their version.</summary>
+    internal async Task<List<string>> FindObstaclesOfVersionAsync(CancellationToken cancellationToken) =>
+        await ReadAsync("port", cancellationToken) is { ExitCode: not 0 } rejected
+            ? [ConfigurationCheck.Summarize(rejected.Error)]
+            : await Prerequisites(cancellationToken).FindObstaclesAsync().ToListAsync(cancellationToken);
+
+    private StartPrerequisites Prerequisites(CancellationToken cancellationToken) => new(
+        options.DataDirectory, owner, name => ReadValueAsync(name, cancellationToken), () => FindLibraryDirectoryAsync(cancellationToken));
+
     private async Task<string> ReadValueAsync(string setting, CancellationToken cancellationToken) =>
         (await ReadAsync(setting, cancellationToken)).Output.TrimEnd('\n');
 
@@ -141,7 +147,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
     }
 
     /// <summary>15 for "postgres (PostgreSQL) 15.14"; null for any other output.</summary>
-    private async Task<int?> ReadMajorAsync(CancellationToken cancellationToken)
+    internal async Task<int?> ReadMajorAsync(CancellationToken cancellationToken)
     {
         var command = new ProgramCommand(Path.Combine(binDirectory, "postgres"), ["--version"]) { Account = owner, WorkingDirectory = "/" };
         var version = (await ProgramRunner.RunAsync(command, NodeInspection.StepTimeout, time, cancellationToken)).Output;

@@ -27,8 +27,8 @@ internal static class BackupCommand
             await using var cluster = ConfigurationOptions.Open(parsed);
             var (_, ranges, gaps) = await cluster.Backups.ListAsync(cancellationToken);
             Output.Rows(
-                parsed, ranges, OutputJson.Indented.RestorableRanges, ["Timeline", "Current", "From", "To", "MissingSegment"],
-                r => [Text(r.Timeline), r.IsCurrent ? "yes" : "no", Text(r.From), Text(r.To), r.MissingSegment ?? ""]);
+                parsed, ranges, OutputJson.Indented.RestorableRanges, ["Timeline", "Current", "From", "To", "MissingSegment", "PostgreSQL"],
+                r => [Text(r.Timeline), r.IsCurrent ? "yes" : "no", Text(r.From), Text(r.To), r.MissingSegment ?? "", $"{r.MajorVersion}"]);
             return Warn(gaps);
         });
         return command;
@@ -106,12 +106,12 @@ internal static class BackupCommand
 
     private static void Show(ParseResult parsed, IReadOnlyList<ClusterBackup> backups) => Output.Rows(
         parsed, backups, OutputJson.Indented.Backups,
-        ["Label", "Type", "FinishedAt", "RestorableUntil", "Timeline", "DatabaseMiB", "StoredMiB"],
+        ["Label", "Type", "FinishedAt", "RestorableUntil", "Timeline", "DatabaseMiB", "StoredMiB", "PostgreSQL"],
         b =>
         [
             b.Label, b.Type.ToString(), Text(b.FinishedAt), b.RestorableUntil is { } until ? Text(until) : "not restorable",
             Text(b.Timeline),
-            Text(b.DatabaseBytes >> 20), Text(b.StoredBytes >> 20),
+            Text(b.DatabaseBytes >> 20), Text(b.StoredBytes >> 20), $"{b.MajorVersion}",
         ]);
 
     private static int Warn(IReadOnlyList<string> gaps)

@@ -30,6 +30,12 @@ internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig confi
         return new() { Content = ByteString.CopyFrom(content.Span) };
     }
 
+    public override async Task<BackupResponse> RequireVersion(RequireVersionRequest request, ServerCallContext context)
+    {
+        await agent.RequireVersionAsync(request.Major, request.AsOwnServer, context.CancellationToken);
+        return new();
+    }
+
     public override async Task<BackupResponse> RemoveBackup(RemoveBackupRequest request, ServerCallContext context)
     {
         RequireRightToLoseData(context);

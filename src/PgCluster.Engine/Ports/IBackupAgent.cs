@@ -10,6 +10,10 @@ internal interface IBackupAgent
     /// <summary>The survey with the unarchived WAL of all nodes, and with <see cref="BackupSurvey.Checks"/>.</summary>
     Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken);
 
+    /// <summary>Throws unless the node has the programs of a major version.</summary>
+    /// <param name="asOwnServer">True to require also that they could start with the node's configuration.</param>
+    Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken);
+
     Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken);
 
     /// <inheritdoc cref="INodeWal.Read"/>

@@ -19,7 +19,7 @@ internal interface IBackupRepository
     /// <summary>The history of a timeline in the local pg_wal.</summary>
     TimelineHistory ReadLocalHistory(int timeline);
 
-    /// <param name="isUpgrade">True to continue an existing stanza after pg_upgrade.</param>
+    /// <param name="isUpgrade">True to continue an existing stanza with the server's database system.</param>
     Task CreateStanzaAsync(bool isUpgrade, CancellationToken cancellationToken);
 
     /// <summary>Takes a backup of the local primary. It removes no other backup.</summary>

@@ -11,6 +11,9 @@ internal interface IServerRestore
     /// <summary>Surveys the node's own server.</summary>
     Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken);
 
+    /// <inheritdoc cref="IBackupAgent.RequireVersionAsync"/>
+    Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken);
+
     /// <summary>Creates the directories of the copy, and verifies their free space.</summary>
     Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken);
 
@@ -25,9 +28,9 @@ internal interface IServerRestore
     Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
         LossEvent loss, Func<Lsn, Task<ClusterBackup>> backupBefore, Action<string> progress, CancellationToken cancellationToken);
 
-    /// <summary>Takes a base backup of the side server at this port of another node.</summary>
+    /// <summary>Takes a base backup of the side server of another node.</summary>
     Task CopySideServerAsync(
-        string restoreId, UpstreamAddress node, int port, Action<string> progress, CancellationToken cancellationToken);
+        string restoreId, UpstreamAddress node, RestoredServer source, Action<string> progress, CancellationToken cancellationToken);
 
     /// <summary>Lets the next base backup use the copy of this restore's side server, or the space of the replaced files.</summary>
     Task PrepareReinitializationAsync(RestoreRecord restore, CancellationToken cancellationToken);

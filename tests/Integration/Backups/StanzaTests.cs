@@ -46,7 +46,7 @@ public sealed class StanzaTests
         await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(new InitializeRequest { Replace = true }, Token));
         await lab.Cluster.ResumeAsync("it@here", false, Token);
 
-        Assert.Equal((await lab.BackUpAsync()).Label, Assert.Single(await lab.LabelsAsync()));
+        Assert.Equal([old.Label, (await lab.BackUpAsync()).Label], await lab.LabelsAsync());
         Assert.Equal("", await lab.FailedAsync("BackupRepository"));
         Assert.NotEmpty(await lab.Files.FindAsync(old.Label + "/"));
         await lab.BackUpAsync();

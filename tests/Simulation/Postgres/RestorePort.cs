@@ -14,12 +14,14 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
 
     public Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken) => Task.FromResult(NoObjects);
 
+    public Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken) => Task.CompletedTask;
+
     public Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken) => Task.CompletedTask;
 
     public Task TakeOwnFilesAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
     public Task CopySideServerAsync(
-        string restoreId, UpstreamAddress node, int port, Action<string> progress, CancellationToken cancellationToken) =>
+        string restoreId, UpstreamAddress node, RestoredServer source, Action<string> progress, CancellationToken cancellationToken) =>
         throw access.Unavailable("has no space for a copy");
 
     public Task PrepareReinitializationAsync(RestoreRecord restore, CancellationToken cancellationToken) => Task.CompletedTask;

@@ -22,6 +22,9 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
     public Task<ReadOnlyMemory<byte>> ReadWalAsync(string directory, string name, int offset, CancellationToken cancellationToken) =>
         Task.FromResult(node.Backups.Wal.Read(directory, name, offset));
 
+    public Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken) =>
+        node.Backups.Restore.RequireVersionAsync(major, asOwnServer, cancellationToken);
+
     public Task RemoveBackupAsync(IReadOnlyList<string> confirmed, CancellationToken cancellationToken) =>
         new BackupExpiry(node).RemoveAsync(confirmed, cancellationToken);
 
@@ -90,9 +93,13 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
     {
         var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
         var (timeline, system) = await copy.PrepareAsync(id, cancellationToken);
+        var newest = state.Cluster?.IsForeign(system) == true && !node.OnlyReadsRepository
+            ? (await node.Backups.Repository.ReadAsync(CatalogDepth.Backups, cancellationToken)).SystemIdentifier
+            : null;
         return new(id, node.Self.Name, timeline, system, state.Cluster?.SystemIdentifier ?? system)
         {
             ReplacedTimeline = state.Cluster?.IsForeign(system) == true || node.OnlyReadsRepository ? null : state.LastLeader?.Timeline,
+            Supersedes = newest == system ? null : newest,
             CopyOf = node.OnlyReadsRepository ? StanzaRule.AddressOf(node.Config) : null,
             HadLeader = (state.Leader?.Node ?? node.Self.Name) != node.Self.Name ? true : null,
             IsInPlace = recovery.IsInPlace ? true : null,
@@ -109,7 +116,11 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
         }
 
         var identity = cluster.IsForeign(record.SystemIdentifier)
-            ? cluster with { SystemIdentifier = record.SystemIdentifier, Replaces = cluster.SystemIdentifier }
+            ? cluster with
+            {
+                SystemIdentifier = record.SystemIdentifier, Replaces = cluster.SystemIdentifier,
+                MajorVersion = copy.Server.MajorVersion ?? cluster.MajorVersion,
+            }
             : cluster;
 
         // From here on the outcome may be unknown, and a committed restore needs the files.

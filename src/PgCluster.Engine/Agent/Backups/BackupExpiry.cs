@@ -85,7 +85,8 @@ internal sealed partial class BackupExpiry(NodeContext node)
                 ? "the backups have changed since the confirmation"
             : ExpiryRule.FindReader(await AskAllAsync(announced.Token));
         await (obstacle is null
-            ? node.Backups.Repository.RemoveAsync(catalog, catalog.Backups.First(one => one.Label == confirmed[0]), announced.Token)
+            ? node.Backups.Repository.RemoveAsync(
+                catalog, catalog.Systems.SelectMany(system => system.Backups).First(one => one.Label == confirmed[0]), announced.Token)
             : throw new PgClusterException(Reason.PreflightFailed, $"no backup was removed, because {obstacle}"));
     }
 

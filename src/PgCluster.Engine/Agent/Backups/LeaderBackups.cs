@@ -10,7 +10,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
 
     private readonly BackupExpiry _expiry = new(node);
-    private (BackupSurvey? Survey, string? Term, long At) _last;
+    private (BackupSurvey? Survey, string? Term, string? System, long At) _last;
 
     public async Task RunAsync(PostgresStatus server, BackupRecords records, CancellationToken cancellationToken)
     {
@@ -18,7 +18,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
         var interval = records.Status is { Error: null, Gaps: null or [] } ? BackupHealth.SurveyInterval : RetryInterval;
         var hasExpired = await _expiry.RetryAsync(records, cancellationToken);
         if (!hasExpired && request is null && Due(records.Status) is null
-            && _last.Term == term && node.Time.GetElapsedTime(_last.At) < interval)
+            && _last.Term == term && _last.System == server.SystemIdentifier && node.Time.GetElapsedTime(_last.At) < interval)
         {
             return;
         }
@@ -58,11 +58,11 @@ internal sealed partial class LeaderBackups(NodeContext node)
     private async Task<BackupStatus> SurveyAsync(
         PostgresStatus server, BackupStatus? before, bool isRequested, CancellationToken cancellationToken)
     {
-        _last = (null, node.Lease.Term, node.Time.GetTimestamp());
+        _last = (null, node.Lease.Term, server.SystemIdentifier, node.Time.GetTimestamp());
         try
         {
             var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
-            var isUpgrade = StanzaRule.MayUpgrade(survey, node.Cluster, server);
+            var isUpgrade = StanzaRule.MayUpgrade(survey, node.Cluster, server) || StanzaRule.MayReturn(survey, node.Cluster, node.Restore, server);
             if (isUpgrade || (survey.HasNewRepository && StanzaRule.IsOwn(survey.SystemIdentifier, node.Cluster))
                 || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
             {

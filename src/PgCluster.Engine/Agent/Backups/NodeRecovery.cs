@@ -162,7 +162,7 @@ internal sealed partial class NodeRecovery(LongWork owner)
             {
                 RecoveryPurposes.Restore => RestoreAsync(recovery),
                 RecoveryPurposes.StandbyCopy => Node.Backups.Restore.CopySideServerAsync(
-                    order.Id, Node.UpstreamOf(order.Source!.Node), order.Source.Port, Report, cancellationToken),
+                    order.Id, Node.UpstreamOf(order.Source!.Node), order.Source, Report, cancellationToken),
                 RecoveryPurposes.LostWrites => FindLostWritesAsync(recovery, order, cancellationToken),
                 RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest =>
                     TestAsync(recovery, order, cancellationToken),
@@ -205,7 +205,7 @@ internal sealed partial class NodeRecovery(LongWork owner)
 
     private async Task TestAsync(PointInTimeRecovery recovery, RecoveryOrder order, CancellationToken cancellationToken)
     {
-        var view = await recovery.SurveyAsync();
+        var view = (await recovery.SurveyAsync()).For(order);
         var survey = view.Survey;
         var choice = BackupChoice.For(order, survey);
         var (startedAt, began) = Node.History.Now;
@@ -232,7 +232,7 @@ internal sealed partial class NodeRecovery(LongWork owner)
 
         // An old backup that passes says nothing about the one that a restore would use.
         _state = _state! with { Test = result };
-        if (!result.Passed || order.Label is null || order.Label == survey.Backups[^1].Label)
+        if (!result.Passed || order.Label is null || (!survey.IsFormer && order.Label == survey.Backups[^1].Label))
         {
             await RecordAsync(result, cancellationToken);
         }

@@ -38,9 +38,14 @@ internal sealed class PointInTimeRecovery(LongWork owner, RecoveryOrder order, A
         var view = order.Purpose == RecoveryPurposes.Restore
             ? await new WalCollector(Node).SurveyAsync(cancellationToken)
             : await RepositoryReader.ReadAsync(Node, [], cancellationToken);
-        return StanzaRule.VersionMismatch(view.Survey, Node.Self.Name, Node.Status?.ServerVersion) is { } mismatch
-            ? throw new PgClusterException(Reason.PreflightFailed, mismatch) { Remedy = "use a cluster with the same major version" }
-            : view;
+        var system = SystemChoice.Of(order, view.Survey);
+        if (StanzaRule.VersionMismatch(system, Node.Self.Name, Node.Status?.ServerVersion) is { } mismatch && !view.Survey.KnowsCluster)
+        {
+            throw new PgClusterException(Reason.PreflightFailed, mismatch) { Remedy = "use a cluster with the same major version" };
+        }
+
+        await (system.IsFormer ? Restore.RequireVersionAsync(system.MajorVersion, false, cancellationToken) : Task.CompletedTask);
+        return view;
     }
 
     /// <summary>Recovers and examines a server that may replace the cluster.</summary>
@@ -54,7 +59,8 @@ internal sealed class PointInTimeRecovery(LongWork owner, RecoveryOrder order, A
 
         var timeline = owner.Recovery.NextTimeline(await ClusterState.ReadAsync(Node.Store, Node.Config, cancellationToken));
         var (view, current) = (await SurveyAsync(), (await SurveyCurrentAsync(Node, cancellationToken)).Data);
-        var copy = await RecoverAsync(view, Math.Max(view.Survey.NewestTimeline + 1, timeline));
+        var system = view.For(order);
+        var copy = await RecoverAsync(system, Math.Max(system.Survey.NewestTimeline + 1, timeline));
         try
         {
             report("examining the restored data");
@@ -122,13 +128,14 @@ internal sealed class PointInTimeRecovery(LongWork owner, RecoveryOrder order, A
                 var point = await search.FindAsync(LandmarkKind.RestorePoint, name, newest: order.Label is null)
                     ?? throw new PgClusterException(Reason.RestoreFailed, $"the WAL has no restore point '{name}' after the backup")
                     {
-                        Remedy = "check its spelling in the server log; for a point on an abandoned timeline, specify that timeline",
+                        Remedy = "check its spelling in the server log; for a point on an abandoned timeline, specify that timeline"
+                            + (survey.Former is [_, ..] ? "; for one of another major version, specify a backup of that version" : ""),
                     };
                 _reachedAt = point.Time;
                 return new(range.Timeline, point.Lsn) { Inclusive = true };
             case { Time: { } time }:
                 var (target, isReached) = await search.TimeAsync(time);
-                _endsEarly = !isReached && (range.MissingSegment is not null || (range.IsCurrent && !survey.IsLive));
+                _endsEarly = !isReached && (range.MissingSegment is not null || (range.IsCurrent && !survey.IsLive && !survey.IsFormer));
                 _reachedAt = _endsEarly ? null : time;
                 return target;
             default:

@@ -16,16 +16,20 @@ internal static class RepositoryReader
         var (repository, server) = (node.Backups.Repository, node.Status);
         var wal = new UnarchivedWal(await repository.ReadAsync(CatalogDepth.AllWal, cancellationToken), sources);
         var catalog = wal.Catalog;
+        var isKnown = StanzaRule.Knows(catalog, node.Cluster);
 
         // After a failover during the read, the archive has a history file that the earlier probe does not know.
         if (server is not { State: NodeState.Running } || server.SystemIdentifier != catalog.SystemIdentifier || node.OnlyReadsRepository
             || node.Status?.Timeline != server.Timeline || node.Restore?.Replaces(server) == true)
         {
-            return new(RestorableRanges.Survey(catalog, null, null), catalog, wal);
+            return new(RestorableRanges.Survey(catalog, null, null) with { KnowsCluster = isKnown }, catalog, wal);
         }
 
         var live = repository.ReadLocalHistory(server.Timeline);
-        var survey = RestorableRanges.Survey(catalog, live, server.Archive?.Position) with { IsLive = server.Role == NodeRole.Primary };
+        var survey = RestorableRanges.Survey(catalog, live, server.Archive?.Position) with
+        {
+            IsLive = server.Role == NodeRole.Primary, KnowsCluster = isKnown,
+        };
         if (survey.Ranges is [.., { IsCurrent: true, Backups: [.., var newest] }]
             && await repository.FindNewTablespaceAsync(newest, cancellationToken) is { } location)
         {
@@ -39,8 +43,15 @@ internal static class RepositoryReader
 
 internal sealed record RepositoryView(BackupSurvey Survey, BackupCatalog Catalog, UnarchivedWal Unarchived)
 {
+    /// <summary>The part of the repository that belongs to the order's system.</summary>
+    public RepositoryView For(RecoveryOrder order) => SystemChoice.Of(order, Survey) is { IsFormer: true } former
+        && Unarchived.Of(former.SystemIdentifier) is var wal ? new(former, wal.Catalog, wal) : this;
+
     /// <summary>The WAL from the start of a backup to the end of its range.</summary>
     public WalSpan SpanOf(BackupChoice choice) => new(
         Catalog.SystemIdentifier!, Catalog.Histories.FirstOrDefault(h => h.Timeline == choice.Range.Timeline) ?? new(1, []),
-        Catalog.SegmentBytes, Lsn.Parse(choice.Backup.StartLsn), Lsn.Parse(choice.Range.ToLsn));
+        Catalog.SegmentBytes, Lsn.Parse(choice.Backup.StartLsn), Lsn.Parse(choice.Range.ToLsn))
+    {
+        MajorVersion = choice.Backup.MajorVersion,
+    };
 }

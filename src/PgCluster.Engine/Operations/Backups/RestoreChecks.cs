@@ -9,12 +9,13 @@ internal static class RestoreChecks
 {
     /// <param name="other">An unfinished recovery on the node that this restore cannot continue; null for none.</param>
     public static IEnumerable<PreflightCheck> OfRecovery(
-        NodeObservation node, RecoveryOrder order, BackupSurvey survey, RecoveryOrder? other)
+        NodeObservation node, RecoveryOrder order, BackupSurvey stanza, RecoveryOrder? other)
     {
+        var survey = SystemChoice.Of(order, stanza);
         yield return other is not null
             ? new("RestoreNode", CheckStatus.Failed, $"{node.Name} has an unfinished {other.Purpose} with another target",
                 "wait for it, or run Complete-PgClusterRestore -SideServer to cancel it", Reason.LockHeld)
-            : StanzaRule.VersionMismatch(survey, node.Name, node.Postgres?.ServerVersion) is { } mismatch
+            : !stanza.KnowsCluster && StanzaRule.VersionMismatch(survey, node.Name, node.Postgres?.ServerVersion) is { } mismatch
                 ? new("RestoreNode", CheckStatus.Failed, mismatch, "restore into a cluster with the same major version")
             : order.IsInPlace
                 ? new("RestoreNode", CheckStatus.Warning,
@@ -34,6 +35,13 @@ internal static class RestoreChecks
             yield return new("RestoreTimeline", CheckStatus.Warning,
                 $"these abandoned timelines also cover this time, and have other data if they forked before it: {timelines}",
                 "specify a timeline to restore its data instead");
+        }
+
+        foreach (var backup in SystemChoice.Alternatives(order, stanza))
+        {
+            yield return new("RestoreTimeline", CheckStatus.Warning,
+                $"the backups of PostgreSQL {backup.MajorVersion} also cover this time, and have other data",
+                $"specify the backup {backup.Label} to restore that data instead");
         }
     }
 

@@ -50,6 +50,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             : assessment.Order.IsInPlace ? $". In place: {_details.Node} becomes the primary, and no node keeps its current data files"
             : (_details.Operation.From ?? _details.Node) != _details.Node ? $". {_details.Node} becomes the primary"
             : "";
+        Effect += request.SideServer || assessment.Versions is null ? "" : $". The cluster then runs PostgreSQL {_details.MajorVersion}";
         return CreatePlan(_details.Operation, () => AddSteps(assessment));
     }
 
@@ -88,7 +89,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         Step("prepare", "copy the side server to the standbys that have the space, while the cluster still runs", copies.Nodes,
             UnlimitedTimeout, ct => copies.TakeAsync(Server!, Progress, ct), ("remove the copies", _ => copies.DiscardAsync()));
         LockStep();
-        Step("recheck", "verify that the primary can still be stopped", null, CheckpointTimeout, RecheckAsync);
+        Step("recheck", "verify that the primary can still be stopped", null, CheckpointTimeout, ct => RecheckAsync(assessment, ct));
         Step("replace", "record in etcd that the side server replaces the cluster (all sessions are terminated)", [node],
             CheckpointTimeout, ct => ReplaceAsync(order.Id, ct), pointOfNoReturn: true);
         var kept = order.IsInPlace ? "the other nodes then delete their data" : "its old data directory is kept";
@@ -134,9 +135,11 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
     }
 
     /// <summary>The plan may be hours old, and only its warning makes the operator verify that an unreachable primary is down.</summary>
-    private async Task<string> RecheckAsync(CancellationToken cancellationToken)
+    private async Task<string> RecheckAsync(RestoreAssessment assessment, CancellationToken cancellationToken)
     {
-        if (RestoreChecks.OfAgents(await Observer.ObserveAsync(cancellationToken)).Except(Plan.Checks)
+        var view = await Observer.ObserveAsync(cancellationToken);
+        var versions = assessment.Versions is { } checks ? await checks.RunAsync(view, Details.Node, cancellationToken) : [];
+        if (RestoreChecks.OfAgents(view).Concat(versions).Except(Plan.Checks)
             .FirstOrDefault(check => check.Status == CheckStatus.Failed || check.Reason == Reason.OldPrimaryStillRunning) is { } changed)
         {
             _keepsSideServer = true;

@@ -18,11 +18,17 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
     public async Task<RestoreAssessment> AssessAsync(TimeZoneInfo zone, CancellationToken cancellationToken)
     {
         var (order, target) = RestoreTargetText.Read(request, Guid.NewGuid().ToString("n"), cluster.Time.GetUtcNow(), zone);
-        order = request.Undo ? order with { Timeline = await ReadReplacedTimelineAsync(cancellationToken) } : order;
+        order = request.Undo ? await OfReplacedDataAsync(order, cancellationToken) : order;
         var view = await new ClusterObserver(cluster).ObserveAsync(cancellationToken);
         var node = ChooseNode(view);
         var survey = await SurveyAsync(node.Name, view, cancellationToken);
-        var choice = BackupChoice.For(order, survey);
+        order = SystemChoice.Resolve(order, survey);
+        var system = SystemChoice.Of(order, survey);
+        var choice = BackupChoice.For(order, system);
+        var versions = survey.KnowsCluster
+            && (system.IsFormer || StanzaRule.VersionMismatch(system, node.Name, node.Postgres?.ServerVersion) is not null)
+            ? new RestoreVersionChecks(cluster, request, system.MajorVersion)
+            : null;
 
         // A second call continues with the server that the first one left, so what was inspected is what replaces the cluster.
         var state = await cluster.Peers.Backups(node.Name).GetRecoveryAsync(cancellationToken);
@@ -38,14 +44,18 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             .. caller is null ? None : [caller],
             .. RestoreChecks.OfNode(cluster.Config, view, node, request, server),
             .. RestoreChecks.OfRecovery(node, order, survey, continues ? null : running?.Order),
+            .. versions is null ? None : await versions.RunAsync(view, node.Name, cancellationToken),
             .. server is null ? survey.Checks ?? [] : server.Checks.Select(Waived),
-            .. server is not null && order is { Time: null, Lsn: null, RestorePoint: null, Timeline: null } ? [Outdated(server)] : None,
+            .. server is not null && order is { Time: null, Lsn: null, RestorePoint: null, Timeline: null, SystemIdentifier: null }
+                ? [Outdated(server)]
+                : None,
             .. scheduled.Select(one => RestoreChecks.OfSchedule(one.Operation)),
             .. node.Backup!.IsReadOnly == true ? None : [RestoreChecks.OfExpiry(view)],
         ]) with { Node = node.Name, To = request.SideServer ? null : node.Name };
         var isForeign = node.Backup.IsReadOnly == true || (node.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier);
         var always = request.SideServer ? (order.IsInPlace ? $"the data files of {node.Name}" : "nothing")
             : isForeign ? $"all current data of cluster {view.Cluster}"
+            : system.IsFormer ? $"every commit after the target, and all since the cluster left PostgreSQL {system.MajorVersion}"
             : !choice.Range.IsCurrent ? $"every commit since the cluster left timeline {choice.Range.Timeline}"
             : null;
         var plan = new RestorePlan
@@ -53,13 +63,14 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             Node = node.Name,
             Target = target,
             Label = server?.Label ?? choice.Backup.Label,
+            MajorVersion = choice.Backup.MajorVersion,
             Timeline = choice.Range.Timeline,
             Bytes = choice.Bytes,
             ExpectedSeconds = server is not null ? 0 : test is { Bytes: > 0 } ? test.RecoverySeconds * choice.Bytes / test.Bytes : null,
             Discards = always ?? (server is null ? $"every commit after {target}" : Discarded(server, cluster.Time.GetUtcNow())),
             Operation = assessed,
         };
-        return new(plan, view, order, continues, server is not null, always);
+        return new(plan, view, order, continues, server is not null, always) { Versions = versions };
     }
 
     /// <summary>A failed check of the restored data prevents only a replacement without -Force.</summary>
@@ -98,16 +109,24 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
         }
     }
 
-    private async Task<int> ReadReplacedTimelineAsync(CancellationToken cancellationToken) =>
-        (await ClusterState.ReadAsync(cluster.Store, cluster.Config, cancellationToken)).Restore?.ReplacedTimeline
-            ?? throw new PgClusterException(Reason.PreflightFailed, "etcd records no restore whose replaced data is in the repository")
+    private async Task<RecoveryOrder> OfReplacedDataAsync(RecoveryOrder order, CancellationToken cancellationToken) =>
+        (await ClusterState.ReadAsync(cluster.Store, cluster.Config, cancellationToken)).Restore switch
+        {
+            { ReplacedTimeline: { } timeline } => order with { Timeline = timeline },
+            { Supersedes: { } system } restore when system == restore.ReplacedIdentifier => order with { SystemIdentifier = system },
+            _ => throw new PgClusterException(Reason.PreflightFailed, "etcd records no restore whose replaced data is in the repository")
             {
                 Remedy = "list the abandoned timelines with Get-PgBackup -Range, and restore one with -To latest -Timeline",
-            };
+            },
+        };
 }
 
 /// <param name="Continues">True when the node already runs this recovery, or has finished it.</param>
 /// <param name="IsInspected">True when the plan already shows the result of the recovery.</param>
 /// <param name="Discards">What is lost whatever time the recovery reaches; null when that time decides.</param>
 internal sealed record RestoreAssessment(
-    RestorePlan Plan, ClusterView View, RecoveryOrder Order, bool Continues, bool IsInspected, string? Discards);
+    RestorePlan Plan, ClusterView View, RecoveryOrder Order, bool Continues, bool IsInspected, string? Discards)
+{
+    /// <summary>Null unless the backup is from the other side of a major upgrade.</summary>
+    public RestoreVersionChecks? Versions { get; init; }
+}

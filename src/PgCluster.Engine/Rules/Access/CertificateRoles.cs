@@ -51,7 +51,7 @@ internal static class CertificateRoles
         PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
         "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
         GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings", "pgcluster.v1.BackupAgent/GetRecovery",
-        "pgcluster.v1.BackupAgent/SurveyRestore", ListWal, ReadWal, ReadLogins);
+        "pgcluster.v1.BackupAgent/SurveyRestore", "pgcluster.v1.BackupAgent/RequireVersion", ListWal, ReadWal, ReadLogins);
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;

@@ -18,8 +18,9 @@ internal static class BackupChain
     }
 
     /// <exception cref="PgClusterException">The backup does not exist, or the present could not be restored without it.</exception>
-    public static BackupRemoval Removal(BackupSurvey survey, string label)
+    public static BackupRemoval Removal(BackupSurvey stanza, string label)
     {
+        var survey = SystemChoice.OfBackup(label, stanza);
         if (survey.Backups.All(backup => backup.Label != label))
         {
             throw new PgClusterException(Reason.InvalidArgument, $"the repository has no backup {label}")
@@ -29,7 +30,7 @@ internal static class BackupChain
         }
 
         var removed = WithDependents(survey.Backups, [label]);
-        if (survey.Ranges.LastOrDefault(range => range.IsCurrent)?.Backups.All(removed.Contains) == true)
+        if (!survey.IsFormer && survey.Ranges.LastOrDefault(range => range.IsCurrent)?.Backups.All(removed.Contains) == true)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"without {label}, no backup would restore the current data")
             {

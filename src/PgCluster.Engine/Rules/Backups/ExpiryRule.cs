@@ -19,34 +19,42 @@ internal static class ExpiryRule
     /// </summary>
     public static bool IsExtra(BackupRecords records, RestoreRecord? restore, ClusterRecord? cluster, BackupSurvey survey) =>
         records.Hold is not null || (restore is not null && records.Request?.Id == restore.Id)
-        || (cluster?.Replaces is not null && survey.Backups.Count == 0);
+        || (cluster?.Replaces is not null
+            && (survey.Backups is not [.., var newest] || SystemChoice.Listing(survey).Backups[^1].Label != newest.Label));
 
-    /// <summary>The number of the newest full backups to keep; null when nothing may expire.</summary>
+    /// <summary>The number of the newest full backups of all systems to keep; null when nothing may expire.</summary>
     public static int? FullBackupsToKeep(
         BackupConfig config, BackupCatalog catalog, ClusterRecord? cluster, RestoreRecord? restore, DateTimeOffset now)
     {
+        // A former system without a lower version is an upgrade that was taken back. Version 0.2.0 marked the backup after a restore only
+        // with the id of that restore.
+        var regular = catalog.Systems.Where(system => system == catalog || system.MajorVersion < catalog.MajorVersion)
+            .SelectMany(system => FullsOf(system).ExceptBy([.. system.ExtraBackups, .. system.IncompleteBackups], backup => backup.Label))
+            .Where(backup => restore is null || backup.RequestId != restore.Id).ToHashSet();
+        var fulls = catalog.Systems.SelectMany(FullsOf).OrderBy(backup => backup.StartedAt).ToList();
         var (counted, extra) = (0, 0);
-        foreach (var backup in catalog.Backups.Where(b => b.Type == BackupType.Full).Reverse().TakeWhile(_ => counted < config.KeepFull))
+        foreach (var backup in Enumerable.Reverse(fulls).TakeWhile(_ => counted < config.KeepFull))
         {
-            // Version 0.2.0 marked the backup after a restore only with the id of that restore.
-            var isExtra = catalog.ExtraBackups.Concat(catalog.IncompleteBackups).Contains(backup.Label)
-                || (restore is not null && backup.RequestId == restore.Id);
-            (counted, extra) = isExtra ? (counted, extra + 1) : (counted + 1, extra);
+            (counted, extra) = regular.Contains(backup) ? (counted + 1, extra) : (counted, extra + 1);
         }
 
         // The retention in an administrator's file cannot be extended, because it may be a time.
-        return !StanzaRule.IsOwn(catalog.SystemIdentifier, cluster) || counted == 0 || (extra > 0 && config.ConfigFile.Length > 0)
+        return !StanzaRule.IsOwn(catalog.SystemIdentifier, cluster) || !regular.Overlaps(catalog.Backups)
+            || (extra > 0 && config.ConfigFile.Length > 0)
             ? null
-            : Math.Max(config.KeepFull + extra, NeededForWindow(config, catalog, now));
+            : Math.Max(config.KeepFull + extra, config.KeepDays == 0 ? 0 : NeededSince(now.AddDays(-config.KeepDays), catalog, fulls));
     }
 
-    /// <summary>The window needs a backup that ended before it, and from which the current timeline can be reached.</summary>
-    private static int NeededForWindow(BackupConfig config, BackupCatalog catalog, DateTimeOffset now)
+    private static IEnumerable<ClusterBackup> FullsOf(BackupCatalog system) => system.Backups.Where(one => one.Type == BackupType.Full);
+
+    /// <summary>Each system that ran in the window needs a backup that ended before it, and that reaches its last timeline.</summary>
+    private static int NeededSince(DateTimeOffset start, BackupCatalog catalog, List<ClusterBackup> fulls)
     {
-        var usable = RestorableRanges.Survey(catalog, null, null).Ranges.Where(r => r.IsCurrent).SelectMany(r => r.Backups).ToHashSet();
-        var fulls = catalog.Backups.Where(backup => backup.Type == BackupType.Full).ToList();
-        var first = fulls.FindLastIndex(backup => backup.FinishedAt < now.AddDays(-config.KeepDays) && usable.Contains(backup.Label));
-        return config.KeepDays == 0 ? 0 : first < 0 ? Math.Max(fulls.Count, catalog.FullBackupsOfAllSystems) : fulls.Count - first;
+        var first = RestorableRanges.Survey(catalog, null, null).Systems
+            .Select(system => system.Ranges.Where(r => r.IsCurrent && !(system.IsFormer && r.To < start)).SelectMany(r => r.Backups))
+            .Select(usable => fulls.FindLastIndex(backup => backup.FinishedAt < start && usable.Contains(backup.Label)))
+            .Where(index => index >= 0).ToList();
+        return first.Count == 0 ? Math.Max(fulls.Count, catalog.FullBackupsOfAllSystems) : fulls.Count - first.Min();
     }
 
     /// <summary>Why not even an operator may remove a backup now; null when no node that responds reads the repository.</summary>

@@ -30,6 +30,7 @@ internal static class RestorableRanges
         {
             IsLive = live is not null, MajorVersion = catalog.MajorVersion, NewestTimeline = catalog.NewestTimeline,
             HasNewRepository = catalog.HasNewRepository, FreeBytes = catalog.FreeBytes,
+            Former = [.. catalog.Former.Select(former => Survey(former, null, null) with { IsFormer = true })],
         };
     }
 
@@ -57,6 +58,7 @@ internal static class RestorableRanges
                 : catalog.Wal.Any(run => run.First > missing && line.TimelineOf(run.First, size) == run.Timeline);
             yield return new()
             {
+                MajorVersion = range.First().MajorVersion,
                 Timeline = line.Timeline,
 
                 // pgBackRest truncates the end of a backup to whole seconds.

@@ -22,6 +22,15 @@ internal static class StanzaRule
         cluster is { Replaces: { } replaced } && replaced == stanza.SystemIdentifier && cluster.SystemIdentifier == server.SystemIdentifier
         && stanza.MajorVersion < PostgresVersions.MajorOf(server.ServerVersion);
 
+    /// <summary>True when a rollback or a restore has replaced the stanza's database system with one that it had before.</summary>
+    public static bool MayReturn(BackupSurvey stanza, ClusterRecord? cluster, RestoreRecord? restore, PostgresStatus server) =>
+        IsOwn(server.SystemIdentifier, cluster) && stanza.Former?.Any(former => former.SystemIdentifier == server.SystemIdentifier) == true
+        && (cluster!.Replaces == stanza.SystemIdentifier || restore?.Supersedes == stanza.SystemIdentifier);
+
+    /// <inheritdoc cref="BackupSurvey.KnowsCluster"/>
+    public static bool Knows(BackupCatalog stanza, ClusterRecord? cluster) =>
+        stanza.Systems.Any(one => one.SystemIdentifier is { } system && (IsOwn(system, cluster) || system == cluster?.Replaces));
+
     /// <summary>Why a server cannot restore the stanza's backups; null when its version is the same, or is unknown.</summary>
     public static string? VersionMismatch(BackupSurvey stanza, string name, string? serverVersion) =>
         stanza.SystemIdentifier is not null && PostgresVersions.MajorOf(serverVersion) is { } major && major != stanza.MajorVersion

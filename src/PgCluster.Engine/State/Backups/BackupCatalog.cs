@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.State;
 
-/// <summary>The contents of a repository, for the newest database system in its stanza.</summary>
+/// <summary>The contents of a repository, for one database system of its stanza. That is the newest one unless stated.</summary>
 /// <param name="SystemIdentifier">That system; null when the stanza does not exist.</param>
 internal sealed record BackupCatalog(string? SystemIdentifier)
 {
@@ -23,6 +23,18 @@ internal sealed record BackupCatalog(string? SystemIdentifier)
 
     /// <summary>Includes the backups from before a major upgrade.</summary>
     public int FullBackupsOfAllSystems { get; init; }
+
+    /// <summary>The other systems that the stanza has had, in the order in which it left them.</summary>
+    public IReadOnlyList<BackupCatalog> Former { get; init; } = [];
+
+    /// <summary>All systems, the newest last.</summary>
+    public IEnumerable<BackupCatalog> Systems => Former.Append(this);
+
+    /// <summary>The directories of the WAL. A system gets another one each time the stanza returns to it.</summary>
+    public IReadOnlyList<string> Archives { get; init; } = [];
+
+    /// <summary>True when the WAL after a backup continues in another of the <see cref="Archives"/>.</summary>
+    public bool HasSplitWal { get; init; }
 
     /// <summary>Null unless the repository is a directory.</summary>
     public long? FreeBytes { get; init; }
@@ -75,4 +87,16 @@ internal sealed record BackupSurvey(
 
     /// <summary>The agent's checks for the plan of a restore; null in any other survey.</summary>
     public IReadOnlyList<PreflightCheck>? Checks { get; init; }
+
+    /// <summary>See <see cref="BackupCatalog.Former"/>. Null from 0.2.0.</summary>
+    public IReadOnlyList<BackupSurvey>? Former { get; init; }
+
+    /// <summary>True for an element of <see cref="Former"/>. Its current ranges are those of its last timeline.</summary>
+    public bool IsFormer { get; init; }
+
+    /// <summary>True when the stanza has the cluster's system, or the one that it has replaced.</summary>
+    public bool KnowsCluster { get; init; }
+
+    /// <inheritdoc cref="BackupCatalog.Systems"/>
+    internal IEnumerable<BackupSurvey> Systems => (Former ?? []).Append(this);
 }

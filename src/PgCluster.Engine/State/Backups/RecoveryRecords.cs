@@ -36,6 +36,9 @@ internal sealed record RecoveryOrder(string Id, string Purpose)
     /// <summary>Null for the newest backup before the target.</summary>
     public string? Label { get; init; }
 
+    /// <summary>Null for the system of <see cref="Label"/>, or else the newest one of the stanza.</summary>
+    public string? SystemIdentifier { get; init; }
+
     /// <summary>True to stop the node's own server, and to restore over its files.</summary>
     public bool IsInPlace { get; init; }
 
@@ -82,6 +85,9 @@ internal sealed record RestoreRecord(string Id, string Node, int Timeline, strin
 {
     /// <summary>The timeline of the replaced data; null when it is of another system, and from 0.2.0.</summary>
     public int? ReplacedTimeline { get; init; }
+
+    /// <summary>The newest system of the stanza when a former one was restored; null for any other restore.</summary>
+    public string? Supersedes { get; init; }
 
     /// <summary>The stanza of another cluster from which a staging copy was filled; null for any other restore.</summary>
     public string? CopyOf { get; init; }

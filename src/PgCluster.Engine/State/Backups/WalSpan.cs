@@ -3,6 +3,9 @@ namespace PgCluster.Engine.State;
 /// <summary>The WAL of one timeline history between two positions.</summary>
 internal sealed record WalSpan(string SystemIdentifier, TimelineHistory History, ulong SegmentBytes, Lsn Begin, Lsn End)
 {
+    /// <summary>Null for the major version of the node's own server.</summary>
+    internal int? MajorVersion { get; init; }
+
     internal ulong FirstSegment => Begin.Value / SegmentBytes;
 
     internal ulong LastSegment => (End.Value - 1) / SegmentBytes;
