@@ -41,12 +41,12 @@ internal sealed class BackupVersion(ServerInstance server, int? major)
         }
     }
 
-    /// <summary>The lines of the node's configuration files that these programs accept.</summary>
+    /// <summary>The lines of these configuration files, and of those that they include, that these programs accept.</summary>
     /// <param name="trial">Provides the directory in which the lines are tried.</param>
-    internal Task<string> ReadAcceptedSettingsAsync(TemporaryServer trial, CancellationToken cancellationToken)
+    internal Task<string> ReadAcceptedSettingsAsync(string[] files, TemporaryServer trial, CancellationToken cancellationToken)
     {
         var file = Path.Combine(trial.Home, "trial.conf");
-        return FilterAsync([.. LinesOf(server.MainConfigFile, 0), .. LinesOf(server.InData(ServerSettings.FileName), 0)]);
+        return FilterAsync([.. files.SelectMany(one => LinesOf(one, 0))]);
 
         async Task<string> FilterAsync(string[] lines)
         {

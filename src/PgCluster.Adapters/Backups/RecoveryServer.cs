@@ -114,9 +114,8 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
         }
 
         var (control, file) = (await ReadControlAsync(cancellationToken), Path.Combine(Temporary.Home, "postgresql.conf"));
-        var settings = new RecoverySettings(server, Version.Programs.Major, target, pauses);
-        var inherited = Version.IsOwn ? settings.Includes : await Version.ReadAcceptedSettingsAsync(Temporary, cancellationToken);
-        Temporary.Write(file, inherited + await settings.RenderAsync(RestoreCommand, control.Limits, cancellationToken));
+        var settings = new RecoverySettings(server, Version, target, pauses);
+        Temporary.Write(file, await settings.RenderAsync(Temporary, RestoreCommand, control.Limits, cancellationToken));
         Temporary.Write(Path.Combine(directory, "recovery.signal"), "");
         DurableFile.Delete(Path.Combine(directory, ServerInstance.StandbySignal));
         ServerSettings.RemoveFrom(directory);

@@ -10,7 +10,7 @@ namespace PgCluster.Adapters.Backups;
 /// The configuration of a recovery. It begins with the node's own, because the data may need its libraries and limits, and because a
 /// setting such as track_commit_timestamp deletes data when it is off. Everything that acts outside the server is then disabled.
 /// </summary>
-internal sealed class RecoverySettings(ServerInstance server, int? major, RecoveryTarget target, bool pauses)
+internal sealed class RecoverySettings(ServerInstance server, BackupVersion version, RecoveryTarget target, bool pauses)
 {
     private const int PagesPerMegabyte = 128;
 
@@ -20,14 +20,9 @@ internal sealed class RecoverySettings(ServerInstance server, int? major, Recove
         "recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid",
     ];
 
-    /// <summary>The lines that read the node's own configuration.</summary>
-    internal string Includes => $"{PostgresAutoConf.Line("include", server.MainConfigFile)}\n"
-        + $"{PostgresAutoConf.Line("include_if_exists", server.InData(ServerSettings.FileName))}\n";
-
-    /// <summary>The lines that follow the node's own configuration.</summary>
     /// <param name="limits">The limits in pg_control, such as max_connections.</param>
     internal async Task<string> RenderAsync(
-        string restoreCommand, IReadOnlyDictionary<string, long> limits, CancellationToken cancellationToken)
+        TemporaryServer temporary, string restoreCommand, IReadOnlyDictionary<string, long> limits, CancellationToken cancellationToken)
     {
         // The node's own server keeps its memory.
         var buffers = Math.Min(await ReadAsync("shared_buffers"), HostMemory.ReadMegabytes()["MemTotal"] / 16 * PagesPerMegabyte);
@@ -43,7 +38,11 @@ internal sealed class RecoverySettings(ServerInstance server, int? major, Recove
             .. BackupOptions.Split(server.Options.Backup?.RecoverySettings ?? []),
             .. Isolation(), ("restore_command", restoreCommand), .. Target(),
         ];
-        return string.Concat(settings.Select(setting => PostgresAutoConf.Line(setting.Name, setting.Value) + "\n"));
+        var (main, auto) = (server.MainConfigFile, server.InData(ServerSettings.FileName));
+        var inherited = version.IsOwn
+            ? $"{PostgresAutoConf.Line("include", main)}\n{PostgresAutoConf.Line("include_if_exists", auto)}\n"
+            : await version.ReadAcceptedSettingsAsync([main, auto], temporary, cancellationToken);
+        return inherited + string.Concat(settings.Select(setting => PostgresAutoConf.Line(setting.Name, setting.Value) + "\n"));
 
         async Task<long> ReadAsync(string name) =>
             ConfigurationQuery.Number(await server.Tools().ReadSettingAsync(name, server.ConfigArguments, cancellationToken));
@@ -53,6 +52,7 @@ internal sealed class RecoverySettings(ServerInstance server, int? major, Recove
 
     private IEnumerable<(string, string)> Isolation()
     {
+        var major = version.Programs.Major;
         return
         [
             .. Cleared.Select(name => (name, "")), ("ssl", "off"), ("autovacuum", "off"), ("max_logical_replication_workers", "0"),

@@ -62,7 +62,8 @@ internal sealed partial class LeaderBackups(NodeContext node)
         try
         {
             var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
-            var isUpgrade = StanzaRule.MayUpgrade(survey, node.Cluster, server) || StanzaRule.MayReturn(survey, node.Cluster, node.Restore, server);
+            var isUpgrade = StanzaRule.MayUpgrade(survey, node.Cluster, server)
+                || StanzaRule.MayReturn(survey, node.Cluster, node.Restore, server);
             if (isUpgrade || (survey.HasNewRepository && StanzaRule.IsOwn(survey.SystemIdentifier, node.Cluster))
                 || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
             {

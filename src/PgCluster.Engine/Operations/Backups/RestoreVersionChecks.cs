@@ -35,7 +35,8 @@ internal sealed class RestoreVersionChecks(ClusterScope cluster, RestoreRequest 
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return new(
-                Name, CheckStatus.Failed, $"{node} did not check PostgreSQL {major} in time", "repeat the command", Reason.AgentUnreachable);
+                Name, CheckStatus.Failed, $"{node} did not check PostgreSQL {major} in time", "repeat the command",
+                Reason.AgentUnreachable);
         }
     }
 }

@@ -50,7 +50,8 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
 
     private static PgClusterException Refusal(RecoveryOrder order, BackupSurvey survey, RestorableRange? last)
     {
-        var (what, remedy) = survey.Systems.All(system => system.Backups.Count == 0) ? ("the repository has no backup", "run Backup-PgCluster")
+        var (what, remedy) = survey.Systems.All(system => system.Backups.Count == 0)
+                ? ("the repository has no backup", "run Backup-PgCluster")
             : order.Label is { } label && survey.Backups.All(backup => backup.Label != label)
                 ? ($"the repository has no backup {label}", "run Get-PgBackup to list the backups")
             : last is { MissingSegment: { } missing } && order.Label is null
