@@ -15,7 +15,7 @@ internal static class UpgradeText
         $"Return cluster '{plan.Cluster}' to the old version on {plan.To}, and discard every commit since the upgrade";
 
     public static string Completion(OperationPlan plan) =>
-        $"Remove the old version's data in cluster '{plan.Cluster}', which ends the way back";
+        $"Remove the old version's data in cluster '{plan.Cluster}', which makes a rollback impossible";
 
     /// <param name="completion">The command that completes the upgrade.</param>
     public static IEnumerable<string> NextSteps(OperationReport report, string completion)

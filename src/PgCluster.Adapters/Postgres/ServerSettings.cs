@@ -111,6 +111,11 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
     /// <summary>Removes the file from a restored backup, in which it has the settings of another server.</summary>
     internal static void RemoveFrom(string directory) => DurableFile.Delete(Path.Combine(directory, FileName));
 
+    /// <summary>Gives a new data directory the node's file.</summary>
+    internal static void CopyTo(string directory, ServerInstance node) => DurableFile.Replace(
+        Path.Combine(directory, FileName), DurableFile.ReadOrEmpty(node.InData(FileName), node.Owner), ServerInstance.PrivateFile,
+        node.Owner, flush: false);
+
     internal DateTime ReadWriteTime() => File.GetLastWriteTimeUtc(PathIn(null));
 
     internal void Sync() => DurableFile.Sync(PathIn(null));

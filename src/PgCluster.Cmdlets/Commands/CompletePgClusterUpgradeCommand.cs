@@ -4,7 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>Completes a major upgrade, which ends the way back to the old version and restores the full redundancy.</summary>
+/// <summary>Completes a major upgrade, which restores the full redundancy and makes a rollback impossible.</summary>
 [Cmdlet(VerbsLifecycle.Complete, "PgClusterUpgrade", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class CompletePgClusterUpgradeCommand : MembershipCmdlet

@@ -17,7 +17,7 @@ namespace PgCluster.Engine.Agent;
 internal sealed class NodeContext : AgentContext
 {
     private const string Restoring = "is being restored (recovery.signal), so the agent does not manage it until recovery ends";
-    private const string RollbackNodeRemedy = "run Complete-PgClusterUpgrade when the way back to the old version is no longer needed";
+    private const string RollbackNodeRemedy = "run Complete-PgClusterUpgrade when a rollback is no longer needed";
     private const string Replaced = "has data from before the restore of the cluster, which the agent will replace";
 
     private readonly HealthWatch _consensus;

@@ -11,7 +11,7 @@ internal sealed class UpgradePort(ServerAccess access) : IServerUpgrade
 
     private Disk Disk => Server.Disk;
 
-    private Lsn? OldCheckpoint => Disk.Files is { IsShutDown: true } files && Server.Postmaster is null ? files.Checkpoint.Start : null;
+    private string? OldControl => Disk.Files is { IsShutDown: true } files && Server.Postmaster is null ? $"{files.Checkpoint}" : null;
 
     public async Task PrepareAsync(string id, int to, CancellationToken cancellationToken)
     {
@@ -69,7 +69,7 @@ internal sealed class UpgradePort(ServerAccess access) : IServerUpgrade
     {
         await access.BeginAsync("flush the new version", cancellationToken);
         await WriteAsync(
-            Files! with { Stage = UpgradeStages.Linked, OldCheckpoint = OldCheckpoint ?? throw access.Unavailable("was started") });
+            Files! with { Stage = UpgradeStages.Linked, OldControl = OldControl ?? throw access.Unavailable("was started") });
     }
 
     public Task KeepAsync(int incarnation, CancellationToken cancellationToken) =>
@@ -81,7 +81,7 @@ internal sealed class UpgradePort(ServerAccess access) : IServerUpgrade
         ThrowIfRunning();
         if (Disk.Files?.Wal.System.Major != Files!.To)
         {
-            if (OldCheckpoint != Files.OldCheckpoint)
+            if (OldControl != Files.OldControl)
             {
                 await UndoAsync(cancellationToken);
                 throw access.Unavailable("has changed since it was linked");

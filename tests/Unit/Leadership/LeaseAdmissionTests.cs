@@ -40,7 +40,7 @@ public sealed class LeaseAdmissionTests
     [InlineData(false, StoreKeys.LeaderHeartbeat)]
     [InlineData(true, "/lock")]
     public void The_transaction_requires_the_facts_to_be_unchanged(bool isForced, string key) => Assert.Equal(
-        [StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.Operation, StoreKeys.Synchronous, StoreKeys.Cluster, key],
+        [StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.Operation, StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Upgrade, key],
         Decide(isForced ? LeaseClaim.Force : LeaseClaim.Election, []).GetConditions().Select(condition => condition.Key));
 
     private static LeaseAdmission Decide(LeaseClaim claim, string[] facts)

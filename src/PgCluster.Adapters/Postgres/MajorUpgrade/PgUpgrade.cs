@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 using static System.FormattableString;
@@ -45,9 +44,7 @@ internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, Upgr
         ];
         await version.Tools().RunAsync(
             "initdb", [.. arguments.OfType<string>()], new Dictionary<string, string?> { [Mark] = data }, cancellationToken);
-        DurableFile.Replace(
-            Path.Combine(data, ServerSettings.FileName), DurableFile.ReadOrEmpty(version.InData(ServerSettings.FileName), version.Owner),
-            ServerInstance.PrivateFile, version.Owner, flush: false);
+        ServerSettings.CopyTo(data, version);
     }
 
     /// <summary>pg_upgrade outlives a killed agent, and its servers outlive pg_upgrade.</summary>

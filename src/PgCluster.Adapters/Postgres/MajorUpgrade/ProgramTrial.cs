@@ -145,7 +145,8 @@ internal sealed class ProgramTrial(ServerInstance server, ServerInstance next, S
             await PgUpgrade.InitializeAsync(next, survey, temporary.DataDirectory, null, cancellationToken);
             if (!isAccepted)
             {
-                temporary.Write(Path.Combine(temporary.DataDirectory, ServerSettings.FileName), "wal_level = logical\n");
+                ServerSettings.RemoveFrom(temporary.DataDirectory);
+                temporary.Write(Path.Combine(temporary.DataDirectory, "postgresql.conf"), "wal_level = logical\n");
             }
 
             await new PgUpgrade(server, next, survey, server.Options.DataDirectory, temporary.DataDirectory)

@@ -121,7 +121,10 @@ internal sealed class Rehearsal(
         var (source, environment) = primary.SuperuserArguments(Name);
         await tools.RunAsync(
             "pg_dumpall",
-            [$"--dbname={source}", $"--file={dump}", "--schema-only", "--no-tablespaces", "--no-subscriptions", "--no-sync", "-w"],
+            [
+                $"--dbname={source}", $"--file={dump}", "--schema-only", "--no-tablespaces", "--no-subscriptions", "--no-sync",
+                "--no-password", "--lock-wait-timeout=60000",
+            ],
             environment, cancellationToken);
 
         // The dump also creates the role that initdb has created, so psql must continue after an error.

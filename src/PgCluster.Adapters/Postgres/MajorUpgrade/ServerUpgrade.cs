@@ -75,11 +75,11 @@ internal sealed class ServerUpgrade(ServerInstance server, ServerSql db, Upgrade
     public Task FlushAsync(CancellationToken cancellationToken) => ChangeAsync("could not flush the files of the new version", async () =>
     {
         await _directory.FlushAsync(cancellationToken);
-        _directory.Write(Files! with
-        {
-            Stage = UpgradeStages.Linked, NewCheckpoint = (await ReadNewControlAsync(cancellationToken)).CheckpointLsn,
-            OldCheckpoint = swap.ReadOldCheckpoint() ?? throw server.Unavailable("was started during the upgrade"),
-        });
+        await ReadNewControlAsync(cancellationToken);
+        var (old, next) = (UpgradeSwap.DigestOf(Data.Location), UpgradeSwap.DigestOf(Data.Copy));
+        _directory.Write(DataDirectoryProcesses.FindPostmaster(Data.Location) is null
+            ? Files! with { Stage = UpgradeStages.Linked, OldControl = old, NewControl = next }
+            : throw server.Unavailable("was started during the upgrade"));
     }, cancellationToken);
 
     public Task KeepAsync(int incarnation, CancellationToken cancellationToken) => ChangeAsync("could not record the cutover", () =>

@@ -24,6 +24,7 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
             'databases', (
                 SELECT json_agg(json_build_object('name', datname) ORDER BY datname) FROM pg_database WHERE datname <> 'template0'),
             'slots', (SELECT coalesce(json_agg(s), '[]') FROM ({SlotsSql}) s),
+            'lock_slots', current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int,
             'archives', current_setting('archive_mode') <> 'off' AND archiver <> '',
             'has_unversioned_archive', current_setting('archive_mode') <> 'off' AND archiver !~ '^$|PG_VERSION|{PgBackRest.OwnCommandMark}',
             'has_restore_command', current_setting('restore_command') <> '' AND archiver !~ 'pgbackrest')::text
@@ -36,6 +37,7 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
         SELECT json_build_object(
             'name', datname,
             'relations', (SELECT count(*) FROM pg_class WHERE oid >= 16384),
+            'tables', (SELECT count(*) FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p')),
             'large_objects', (SELECT count(*) FROM pg_largeobject_metadata),
             'catalog_bytes', (
                 SELECT sum(pg_total_relation_size(oid))::bigint FROM pg_class

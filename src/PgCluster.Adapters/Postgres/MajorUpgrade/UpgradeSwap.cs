@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.State;
 
@@ -16,8 +17,11 @@ internal sealed class UpgradeSwap(ServerInstance server, ServerSettings settings
 
     internal UpgradeDirectory Directory { get; } = new(server);
 
-    /// <summary>The latest checkpoint of the old data directory; null unless it was shut down cleanly.</summary>
-    internal Lsn? ReadOldCheckpoint() => (Read(Control) ?? Read(DisabledControl)) is { IsClean: true } old ? old.CheckpointLsn : null;
+    /// <summary>See <see cref="UpgradeFiles.OldControl"/>. Null if the directory has no control file.</summary>
+    internal static string? DigestOf(string data) =>
+        new[] { Control, DisabledControl }.Select(name => Path.Combine(data, name)).FirstOrDefault(File.Exists) is { } file
+            ? Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))
+            : null;
 
     internal async Task InstallAsync(string? synchronousStandbyNames, CancellationToken cancellationToken)
     {
@@ -28,7 +32,7 @@ internal sealed class UpgradeSwap(ServerInstance server, ServerSettings settings
             var files = Directory.Files!;
             if (server.Major != files.To)
             {
-                if (ReadOldCheckpoint() != files.OldCheckpoint || !File.Exists(Path.Combine(Directory.Data.Copy, Control)))
+                if ((DigestOf(Directory.Data.Location), DigestOf(Directory.Data.Copy)) != (files.OldControl, files.NewControl))
                 {
                     Undo_NeedsGate();
                     throw server.Unavailable($"cannot change to version {files.To}: its files have changed since they were linked");
@@ -59,8 +63,8 @@ internal sealed class UpgradeSwap(ServerInstance server, ServerSettings settings
     private void Undo_NeedsGate()
     {
         var files = Directory.Files!;
-        if (server.Major == files.To && Read(Control) is { State: ControlState.ShutDown } now && now.CheckpointLsn == files.NewCheckpoint
-            && File.Exists(Path.Combine(Directory.Data.Old, DisabledControl)))
+        if (files.NewControl is not null
+            && (DigestOf(Directory.Data.Old), DigestOf(Directory.Data.Location)) == (files.OldControl, files.NewControl))
         {
             new DataReplacement(Directory.Swapped.ConvertAll(place => place with { IsReversed = true }), server.Owner).Swap(null);
         }
@@ -102,9 +106,6 @@ internal sealed class UpgradeSwap(ServerInstance server, ServerSettings settings
             swap.TakeBack();
         }
     }
-
-    private ControlFile? Read(string name) =>
-        File.Exists(server.InData(name)) ? ControlFile.TryParse(File.ReadAllBytes(server.InData(name))) : null;
 
     private void Rename(string from, string to)
     {

@@ -23,7 +23,7 @@ internal static class Checkup
     /// <summary>Every check.</summary>
     public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts) => facts.View.Manager is IAgentlessManager manager
         ? [.. WithoutAgents(facts).Select(manager.Advise)]
-        : [.. WithAgents(facts)];
+        : [.. WithAgents(facts).Select(check => UpgradeCheckup.Excuse(facts.View, check))];
 
     /// <summary>True when nothing failed; warnings are for people.</summary>
     public static bool IsSound(IEnumerable<PreflightCheck> checks) => checks.All(c => c.Status != CheckStatus.Failed);
@@ -34,6 +34,7 @@ internal static class Checkup
         .. facts.View.Store.HasQuorum ? HostLossCheck.Run(facts.StoreMembers, facts.Config) : [],
         .. Agents(facts.View),
         .. AgentCheckup.Run(facts.View),
+        .. UpgradeCheckup.Run(facts.View),
         .. ServerCheckup.Run(facts.View),
         .. Primary(facts),
         .. ArchiveChecks.Run(facts.View, facts.Config.Failover),
@@ -50,7 +51,6 @@ internal static class Checkup
         .. TrustCheck.Run(facts),
         .. InspectionChecks.Run(facts.View),
         .. SettingsChecks.Checkup(facts.View),
-        .. UpgradeCheckup.Run(facts.View),
         .. PoolerCheckup.Run(facts),
     ];
 

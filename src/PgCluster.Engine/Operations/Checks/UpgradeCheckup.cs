@@ -5,13 +5,15 @@ namespace PgCluster.Engine.Operations;
 /// <summary>Reports what is left to do after a major upgrade.</summary>
 internal static class UpgradeCheckup
 {
+    private const string Completion = "run Complete-PgClusterUpgrade when the applications work with the new version";
+
     public static IEnumerable<PreflightCheck> Run(ClusterView view)
     {
         if (view.Upgrade is { Phase: UpgradePhases.Upgraded } upgrade)
         {
             yield return new(
                 "UpgradeCompleted", CheckStatus.Warning, $"the upgrade to PostgreSQL {upgrade.To} is not completed: {Cost(view, upgrade)}",
-                "run Complete-PgClusterUpgrade when the applications work with the new version");
+                Completion);
         }
 
         if (view.Upgrade is { RunsNewVersion: true, IsSettled: false, StatisticsError: var error })
@@ -22,6 +24,14 @@ internal static class UpgradeCheckup
                 error is null ? "wait until the leader has analyzed every database" : "correct that; the leader retries every minute");
         }
     }
+
+    /// <summary>A rollback node that is stopped with its old data is only a warning.</summary>
+    public static PreflightCheck Excuse(ClusterView view, PreflightCheck check) =>
+        check is { Name: "ServerRuns" or "StandbyStreams" or "Consensus" or "NodeInService", Node: { } name }
+        && check.Status != CheckStatus.Passed && view.Upgrade is { } upgrade && upgrade.KeepsOldVersionOn(name)
+        && view.Nodes.Any(node => node.Name == name && node.Node.State == NodeState.Stopped && upgrade.Replaces(node.Postgres))
+            ? check with { Status = CheckStatus.Warning, Remedy = Completion, CausedBy = "UpgradeCompleted" }
+            : check;
 
     /// <summary>Refuses an operation that would start or replace the data of the rollback node.</summary>
     public static IEnumerable<PreflightCheck> Protect(ClusterView view, IEnumerable<string> nodes) =>

@@ -14,14 +14,16 @@ internal sealed record UpgradeLayout(string Primary, string[] Standbys, string? 
     /// The rollback node must be eligible for promotion, and commits must not need it. If possible, it leaves a failover candidate, is not
     /// synchronous, and feeds no other standby.
     /// </summary>
-    public static UpgradeLayout Of(ClusterView view, NodeObservation primary, ClusterConfig config)
+    /// <param name="planned">An earlier choice, which stays while it is possible.</param>
+    public static UpgradeLayout Of(ClusterView view, NodeObservation primary, ClusterConfig config, string? planned = null)
     {
         var standbys = view.Nodes.Where(node =>
             node.Postgres is { Role: NodeRole.Standby, State: NodeState.Running, ApplyDelayMs: 0, ReplayPaused: false }).ToList();
         var list = SynchronousList.Parse(primary.Postgres!.SynchronousStandbyNames);
         var candidates = standbys.FindAll(node => node.Node is { NoFailover: false, Suspended: null });
         var kept = candidates.Where(node => standbys.Count > 1 && Without(node.Name).Slack >= 0)
-            .OrderBy(node => (Without(node.Name).Standbys.Any(name => candidates.Exists(other => other.Name == name)),
+            .OrderBy(node => (node.Name == planned,
+                Without(node.Name).Standbys.Any(name => candidates.Exists(other => other.Name == name)),
                 !list.Admits(node.Name), node.Postgres!.Standbys.Count == 0, -config.Node(node.Name).Weight))
             .LastOrDefault()?.Name;
         return new(primary.Name, [.. standbys.Select(node => node.Name)], kept, Without(kept));

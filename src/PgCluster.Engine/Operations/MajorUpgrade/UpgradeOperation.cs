@@ -150,17 +150,21 @@ internal sealed class UpgradeOperation(ClusterScope cluster, MajorUpgradeRequest
     private async Task<string> RecheckAsync(CancellationToken cancellationToken)
     {
         var (view, planned) = (await Observer.ObserveAsync(cancellationToken), _assessment.View);
-        var layout = view.Primary is { } primary ? UpgradeLayout.Of(view, primary, Config) : null;
-        if (layout?.Primary != Primary || layout.RollbackNode != _layout.RollbackNode || !layout.Standbys.SequenceEqual(_layout.Standbys)
-            || view.Primary!.Settings?.Revision != planned.Primary!.Settings?.Revision)
+        var layout = view.Primary is { } primary ? UpgradeLayout.Of(view, primary, Config, _layout.RollbackNode) : null;
+        var change = layout?.Primary != Primary ? $"{Primary} no longer responds as the primary"
+            : layout.RollbackNode != _layout.RollbackNode || !layout.Standbys.SequenceEqual(_layout.Standbys)
+                ? $"the standbys have changed ({string.Join(", ", view.Nodes.Select(node => $"{node.Name} is {node.Node.State}"))})"
+            : view.Primary!.Settings?.Revision != planned.Primary!.Settings?.Revision ? "the settings have changed"
+            : null;
+        if (change is not null)
         {
-            throw new PgClusterException(Reason.PlanStale, "the primary, the standbys or the settings have changed; repeat the command");
+            throw new PgClusterException(Reason.PlanStale, change) { Remedy = "repeat the command" };
         }
 
-        (_layout, _operatorsList) = (layout, view.Primary.Postgres!.SynchronousStandbyNames);
+        (_layout, _operatorsList) = (layout!, view.Primary!.Postgres!.SynchronousStandbyNames);
         ThrowIfFailed(
         [
-            .. UpgradeChecks.OfCluster(view, await ReadStateAsync(cancellationToken), layout, Config),
+            .. UpgradeChecks.OfCluster(view, await ReadStateAsync(cancellationToken), _layout, Config),
             .. UpgradeDataChecks.Run(await Agent.SurveyAsync(cancellationToken), Details.From, view.Primary.Postgres.Timeline),
         ]);
         return "";

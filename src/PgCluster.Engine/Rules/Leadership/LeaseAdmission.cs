@@ -24,7 +24,8 @@ internal sealed class LeaseAdmission
         [
             Request.LeaderKeyHasExpired ? new StoreCondition.Absent(StoreKeys.Leader) : state.Unchanged(StoreKeys.Leader),
             state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous),
-            state.Unchanged(StoreKeys.Cluster), state.Unchanged(StoreKeys.Upgrade), Request.Claim == LeaseClaim.Election ? state.Unchanged(StoreKeys.LeaderHeartbeat) : null,
+            state.Unchanged(StoreKeys.Cluster),
+            state.Unchanged(StoreKeys.Upgrade), Request.Claim == LeaseClaim.Election ? state.Unchanged(StoreKeys.LeaderHeartbeat) : null,
             Request.Operation?.HoldsLock,
         ];
         return Refusal is null ? [.. conditions.OfType<StoreCondition>()] : throw Refusal;

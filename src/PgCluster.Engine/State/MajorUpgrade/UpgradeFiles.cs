@@ -30,11 +30,11 @@ internal static class UpgradeStages
 /// <param name="Stage">One of <see cref="UpgradeStages"/>.</param>
 internal sealed record UpgradeFiles(string Id, int From, int To, string Stage)
 {
-    /// <summary>The latest checkpoints of both directories when they were linked. A server that runs changes its own.</summary>
-    public Lsn? OldCheckpoint { get; init; }
+    /// <summary>A digest of the directory's pg_control when it was linked. Any start of a server changes that file.</summary>
+    public string? OldControl { get; init; }
 
-    /// <inheritdoc cref="OldCheckpoint"/>
-    public Lsn? NewCheckpoint { get; init; }
+    /// <inheritdoc cref="OldControl"/>
+    public string? NewControl { get; init; }
 
     /// <summary>On the rollback node, the cluster's incarnation after the cutover. An etcd that shows less was reverted.</summary>
     public int? Incarnation { get; init; }

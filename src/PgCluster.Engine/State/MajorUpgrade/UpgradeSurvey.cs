@@ -11,6 +11,9 @@ internal sealed record UpgradeSurvey(
 
     public int PreparedTransactions { get; init; }
 
+    /// <summary>The nominal size of the lock table.</summary>
+    public long LockSlots { get; init; }
+
     public bool Archives { get; init; }
 
     /// <summary>True if the server uses a WAL archive that is not PgCluster's, through a command that does not name the version.</summary>
@@ -27,6 +30,8 @@ internal sealed record SurveyedDatabase(string Name, string? Error = null)
 {
     /// <summary>The tables, indexes, sequences and views that users have created.</summary>
     public long Relations { get; init; }
+
+    public long Tables { get; init; }
 
     public long LargeObjects { get; init; }
 
