@@ -20,23 +20,14 @@ internal sealed class BackupVersion(ServerInstance server, int? major)
     /// <inheritdoc cref="Engine.Ports.IBackupAgent.RequireVersionAsync"/>
     internal async Task RequireAsync(bool asOwnServer, CancellationToken cancellationToken)
     {
-        var node = server.Options.NodeName;
-        if (!await IsInstalledAsync(cancellationToken))
-        {
-            throw new PgClusterException(Reason.MissingProgram, $"{node} does not have the programs of PostgreSQL {major}")
-            {
-                Target = node,
-                Remedy = $"install PostgreSQL {major} and its extensions beside the current version "
-                    + $"(on Debian and Ubuntu, the package postgresql-{major})",
-            };
-        }
-
+        await Programs.VerifyProgramsAsync(cancellationToken);
         if (asOwnServer && !IsOwn && await Programs.Trial().FindObstaclesOfVersionAsync(cancellationToken) is [_, ..] obstacles)
         {
             throw new PgClusterException(
-                Reason.InvalidConfiguration, $"PostgreSQL {major} would not start on {node}: {string.Join("; ", obstacles)}")
+                Reason.InvalidConfiguration, $"PostgreSQL {major} would not start: {string.Join("; ", obstacles)}")
             {
-                Target = node, Remedy = $"remove the settings that PostgreSQL {major} rejects, and install its libraries",
+                Target = server.Options.NodeName,
+                Remedy = $"remove the settings that PostgreSQL {major} rejects, and install its libraries",
             };
         }
     }
@@ -63,18 +54,4 @@ internal sealed class BackupVersion(ServerInstance server, int? major)
         .ReadOrEmpty(file, server.Owner).Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
         .Where(line => !line.StartsWith('#'))
         .SelectMany(line => NodeFiles.IncludedBy(line, file)?.SelectMany(included => LinesOf(included, depth + 1)) ?? [line]);
-
-    /// <summary>The search for a version that is not installed may find the programs of another one.</summary>
-    private async Task<bool> IsInstalledAsync(CancellationToken cancellationToken)
-    {
-        try
-        {
-            return File.Exists(Path.Combine(Programs.FindBinDirectory(), "postgres"))
-                && await Programs.Trial().ReadMajorAsync(cancellationToken) == major;
-        }
-        catch (PgClusterException e) when (e.Reason == Reason.MissingProgram)
-        {
-            return false;
-        }
-    }
 }

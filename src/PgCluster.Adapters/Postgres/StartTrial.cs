@@ -147,7 +147,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
     }
 
     /// <summary>15 for "postgres (PostgreSQL) 15.14"; null for any other output.</summary>
-    internal async Task<int?> ReadMajorAsync(CancellationToken cancellationToken)
+    private async Task<int?> ReadMajorAsync(CancellationToken cancellationToken)
     {
         var command = new ProgramCommand(Path.Combine(binDirectory, "postgres"), ["--version"]) { Account = owner, WorkingDirectory = "/" };
         var version = (await ProgramRunner.RunAsync(command, NodeInspection.StepTimeout, time, cancellationToken)).Output;

@@ -12,6 +12,13 @@ internal sealed class RestoreVersionChecks(ClusterScope cluster, RestoreRequest 
     /// <summary>A side server needs the programs on its node. A replacement needs them, and their settings, on every node.</summary>
     public async Task<PreflightCheck[]> RunAsync(ClusterView view, string restorer, CancellationToken cancellationToken)
     {
+        // The upgrade's record is ignored once the system identifier changes, so nothing would release its rollback node.
+        if (!request.SideServer && view.Upgrade is { Phase: UpgradePhases.Upgraded } upgrade)
+        {
+            return [new(Name, CheckStatus.Failed, $"the upgrade to PostgreSQL {upgrade.To} has not been completed",
+                "roll it back, or run Complete-PgClusterUpgrade first")];
+        }
+
         var nodes = view.Nodes.Where(node => request.SideServer ? node.Name == restorer : node.Backup is not null);
         var obstacles = await Task.WhenAll(nodes.Select(node => FindObstacleAsync(node.Name, cancellationToken)));
         return obstacles.OfType<PreflightCheck>().ToArray() is [_, ..] failed ? failed
@@ -30,7 +37,8 @@ internal sealed class RestoreVersionChecks(ClusterScope cluster, RestoreRequest 
         }
         catch (PgClusterException e)
         {
-            return new(Name, CheckStatus.Failed, e.Message, e.Remedy ?? $"start or upgrade the agent of {node}", e.Reason);
+            var remedy = e.Reason == Reason.MissingProgram ? $"install PostgreSQL {major} on {node}" : "start or upgrade that agent";
+            return new(Name, CheckStatus.Failed, $"{node}: {e.Message}", e.Remedy ?? remedy, e.Reason);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
