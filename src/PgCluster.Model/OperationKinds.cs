@@ -35,6 +35,7 @@ internal static class OperationKinds
     public const string AddHost = "add-host";
     public const string RemoveHost = "remove-host";
     public const string UpdateHosts = "update-hosts";
+    public const string InstallVersion = "install-version";
     public const string NewCredentials = "new-credentials";
     public const string ExportCredential = "export-credential";
     public const string RepairStore = "repair-etcd";

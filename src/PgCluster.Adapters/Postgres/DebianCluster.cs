@@ -8,6 +8,10 @@ namespace PgCluster.Adapters.Postgres;
 /// <param name="ConfigDirectory">/etc/postgresql/VERSION/NAME.</param>
 internal sealed partial record DebianCluster(string ConfigDirectory)
 {
+    internal const string DropProgram = "/usr/bin/pg_dropcluster";
+    internal const string DivertedDropProgram = DropProgram + ".pgcluster-original";
+    internal const string KeepFileName = "pgcluster.keep";
+
     internal string Version => Path.GetFileName(Path.GetDirectoryName(ConfigDirectory))!;
 
     internal string Name => Path.GetFileName(ConfigDirectory);
@@ -15,6 +19,11 @@ internal sealed partial record DebianCluster(string ConfigDirectory)
     internal string ConfigFile => Path.Combine(ConfigDirectory, "postgresql.conf");
 
     internal string Unit => $"postgresql@{Version}-{Name}.service";
+
+    internal string KeepFile => Path.Combine(ConfigDirectory, KeepFileName);
+
+    /// <summary>True if the setup of the host has kept pg_dropcluster from deleting this cluster.</summary>
+    internal bool IsProtected => File.Exists(KeepFile) && File.Exists(DivertedDropProgram);
 
     /// <summary>The value in start.conf: auto, manual or disabled. Debian's tools take a missing file for auto.</summary>
     internal string StartMode => SecretFile.ReadLinesOrNone(Path.Combine(ConfigDirectory, "start.conf"))
@@ -29,6 +38,9 @@ internal sealed partial record DebianCluster(string ConfigDirectory)
             .Where(cluster => File.Exists(cluster.ConfigFile) && cluster.Owns(dataDirectory))
             .OrderBy(cluster => cluster.Version != major).FirstOrDefault();
     }
+
+    /// <summary>False for an unknown version.</summary>
+    internal bool IsOtherThan(int? major) => major is { } known && Version != known.ToString(CultureInfo.InvariantCulture);
 
     private static IEnumerable<string> Children(string directory) => !Directory.Exists(directory) ? []
         : Directory.GetDirectories(directory, "*", new EnumerationOptions()).Order(StringComparer.Ordinal);

@@ -22,12 +22,16 @@ internal sealed class SystemdUnits(string dataDirectory, string? agentUnit, Time
         }
 
         // The names that Red Hat, SUSE and the PostgreSQL project's RPM packages use.
-        var major = PostgresBinaries.ReadMajor(dataDirectory)?.ToString(CultureInfo.InvariantCulture);
+        var major = PostgresBinaries.ReadMajor(dataDirectory);
         string?[] names = [agentUnit, serverUnit, debian?.Unit, "postgresql.service", $"postgresql-{major}.service"];
         try
         {
             var shown = await new Systemctl(time).ShowAsync(Properties, names.OfType<string>().Distinct(), Timeout, cancellationToken);
-            return Classify(shown, postmaster, serverUnit, debian?.Unit) with { StartMode = debian?.StartMode };
+            return Classify(shown, postmaster, serverUnit, debian?.Unit) with
+            {
+                StartMode = debian?.StartMode,
+                DroppedWithVersion = debian is { IsProtected: false } && debian.IsOtherThan(major) ? debian.Version : null,
+            };
         }
         catch (PgClusterException e)
         {

@@ -44,6 +44,7 @@ internal sealed class HostCleanup(HostPlan plan)
             if (uninstalls && DebianCluster.Find(node.DataDirectory) is { } debian)
             {
                 plan.Add("unmask", $"unmask {debian.Unit}", token => plan.Systemd.ChangeAsync(["unmask", debian.Unit], token));
+                new DropProtection(plan, debian).PlanRemoval();
             }
 
             if (uninstalls && plan.Order.RemovesData)

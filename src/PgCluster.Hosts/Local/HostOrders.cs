@@ -28,8 +28,9 @@ internal static class HostOrders
             var document = new ConfigDocument(order.Config ?? DurableFile.ReadOrEmpty(HostTexts.ConfigFile), HostTexts.ConfigFile);
             var plan = new HostPlan(new(document.Config, order.Name), order, time);
             await FindChangesAsync(plan, cancellationToken);
-            results.Add(
-                new(plan.Checks, [.. plan.Changes.Select(c => c.Text)], order.Task == HostTask.Read ? [.. HostExport.Read(plan)] : []));
+            results.Add(new(
+                plan.Checks, [.. plan.Changes.Select(c => c.Text)], order.Task == HostTask.Read ? [.. HostExport.Read(plan)] : [],
+                plan.Changes.Exists(change => change.Name == PackageInstallation.ChangeName)));
             if (plan.IsRefused && !order.IsPreview)
             {
                 break;

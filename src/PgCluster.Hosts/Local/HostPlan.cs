@@ -21,6 +21,10 @@ internal sealed class HostPlan(HostRoles host, HostOrder order, TimeProvider tim
 
     public bool IsRefused => !ClusterConnection.IsSound(Checks);
 
+    /// <summary>True if the order declares the package of PostgreSQL that this host must have.</summary>
+    public bool InstallsServer =>
+        host.Node is not null && order.PostgresVersion is not null && ServerPackages.AreUsedBy(host.Config.Postgres);
+
     public OsAccount Account => AccountNamed(host.Account);
 
     /// <summary>The host by its present configuration file; null if that is missing or invalid.</summary>

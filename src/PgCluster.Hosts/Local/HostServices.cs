@@ -35,10 +35,9 @@ internal sealed class HostServices(HostPlan plan)
         var isNew = states[^1] is { IsEnabled: false, IsActive: false } && !File.Exists(EnvironmentFile);
         plan.Write("units", DropIns(Host).Concat(isNew ? [new(EnvironmentFile, HostTexts.AgentEnvironment)] : []));
 
-        if (Host.Node is { } node && DebianCluster.Find(node.DataDirectory) is { } debian
-            && new DebianStarter(debian, plan.Systemd) is var starter && await starter.IsArmedAsync(cancellationToken))
+        if (Host.Node is { } node && (DebianCluster.Find(node.DataDirectory) ?? InheritedBy(node)) is { } debian)
         {
-            plan.Add("disarm", $"mask {debian.Unit} and set its start.conf to manual; a running server keeps running", starter.DisarmAsync);
+            await PlanDebianAsync(debian, cancellationToken);
         }
 
         if (!plan.Order.KeepsStopped
@@ -46,6 +45,23 @@ internal sealed class HostServices(HostPlan plan)
         {
             plan.Add("services", $"enable and start {string.Join(", ", Host.Units)}", StartAsync);
         }
+    }
+
+    /// <summary>The Debian cluster whose files a new host is about to get.</summary>
+    private DebianCluster? InheritedBy(NodeConfig node) =>
+        node.ConfigFile.Split('/') is ["", "etc", "postgresql", _, _, "postgresql.conf"]
+        && plan.Order.Inherited.Any(file => file.Path == node.ConfigFile)
+            ? new(Path.GetDirectoryName(node.ConfigFile)!)
+            : null;
+
+    private async Task PlanDebianAsync(DebianCluster debian, CancellationToken cancellationToken)
+    {
+        if (new DebianStarter(debian, plan.Systemd) is var starter && await starter.IsArmedAsync(cancellationToken))
+        {
+            plan.Add("disarm", $"mask {debian.Unit} and set its start.conf to manual; a running server keeps running", starter.DisarmAsync);
+        }
+
+        new DropProtection(plan, debian).Plan();
     }
 
     private async Task StartAsync(CancellationToken cancellationToken)

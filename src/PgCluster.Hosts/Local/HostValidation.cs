@@ -44,7 +44,9 @@ internal static class HostValidation
         var version = File.Exists(program)
             ? await plan.RunAsync(new(program, ["--version"]) { Account = plan.Account }, cancellationToken)
             : "";
-        return major is null || version.Contains(Invariant($") {major}"), StringComparison.Ordinal)
+
+        // The preceding order installs the cluster's version, and the agent replaces the data of any other.
+        return major is null || plan.InstallsServer || version.Contains(Invariant($") {major}"), StringComparison.Ordinal)
             ? []
             : [new(
                 "Packages", CheckStatus.Failed, Invariant($"{program} on {plan.Host.Name} is not PostgreSQL {major}, which its data needs"),

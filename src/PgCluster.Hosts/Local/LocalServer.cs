@@ -9,13 +9,15 @@ internal sealed class LocalServer(HostPlan plan)
 
     private NodeConfig Node => plan.Host.Node!;
 
+    private int? Major => PostgresBinaries.ReadMajor(Node.DataDirectory);
+
     public static string Literal(string text) =>
         $"E'{text.Replace(@"\", @"\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
 
     public string Program(string name) => Path.Combine(
         plan.Host.Config.Postgres.BinDirectory is { Length: > 0 } directory
-            ? directory
-            : ClusterBlueprint.BinDirectoryOf(PostgresBinaries.ReadMajor(Node.DataDirectory) ?? 0),
+            ? PostgresBinaries.Find(Major, directory)
+            : ClusterBlueprint.BinDirectoryOf(Major ?? 0),
         name);
 
     public async Task<bool> IsRunningAsync(CancellationToken cancellationToken) =>

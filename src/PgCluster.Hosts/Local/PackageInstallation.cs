@@ -1,8 +1,11 @@
+using PgCluster.Adapters.Postgres;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Installs the missing packages, without starting their services or creating a server.</summary>
 internal sealed class PackageInstallation(HostPlan plan)
 {
+    public const string ChangeName = "install";
     public const string NoServerFile = "/etc/postgresql-common/createcluster.d/pgcluster.conf";
 
     private static readonly Dictionary<string, string> Units =
@@ -16,11 +19,29 @@ internal sealed class PackageInstallation(HostPlan plan)
             plan.Add("user", $"create the user {plan.Host.Account}", CreateUserAsync);
         }
 
-        var installed = await plan.RunAsync(new("dpkg-query", ["--show", "-f", "${Package} ${db:Status-Status}\n"]), cancellationToken);
-        string[] server = plan.Host.Node is not null && plan.Order.PostgresVersion is { } major ? [Invariant($"postgresql-{major}")] : [];
-        if (server.Concat(plan.Host.Packages).ExceptBy(installed.Split('\n'), name => name + " installed").ToArray() is [_, ..] missing)
+        if (plan.Host.Node is { } node && DebianCluster.Find(node.DataDirectory) is { } debian)
         {
-            plan.Add("install", $"install {string.Join(", ", missing)}", token => InstallAsync(missing, token));
+            new DropProtection(plan, debian).Plan();
+        }
+
+        var installed = AptOutput.Installed(
+            await plan.RunAsync(new("dpkg-query", ["--show", "-f", AptOutput.StatusFormat]), cancellationToken));
+        var server = plan.InstallsServer
+            ? new ServerPackages(installed, PostgresBinaries.ReadMajor(plan.Host.Node!.DataDirectory), plan.Order.PostgresVersion!.Value)
+            : null;
+        string[] packages = [.. server?.Missing ?? [], .. plan.Host.Packages.Except(installed.Keys)];
+        var option = "--no-upgrade";
+
+        // The workstation has checked the repositories of a new host.
+        if (server is { PresentVersion: not null } and ({ Missing.Count: > 0 } or { Outdated.Count: > 0 }))
+        {
+            using var trial = new PackageTrial(plan);
+            (packages, option) = ([.. packages, .. await trial.RunAsync(server, cancellationToken)], "--no-remove");
+        }
+
+        if (packages.Length > 0)
+        {
+            plan.Add(ChangeName, $"install {string.Join(", ", packages)}", token => InstallAsync(packages, option, token));
         }
     }
 
@@ -35,7 +56,7 @@ internal sealed class PackageInstallation(HostPlan plan)
             new("useradd", ["--system", "--user-group", "--no-create-home", .. options, plan.Host.Account]), cancellationToken);
     }
 
-    private async Task InstallAsync(string[] packages, CancellationToken cancellationToken)
+    private async Task InstallAsync(string[] packages, string option, CancellationToken cancellationToken)
     {
         new HostFile(NoServerFile, "create_main_cluster = false\n").Write();
         foreach (var unit in packages.Select(Units.GetValueOrDefault).OfType<string>())
@@ -45,7 +66,6 @@ internal sealed class PackageInstallation(HostPlan plan)
 
         await plan.TryAsync(new("dpkg", ["--force-confold", "--configure", "--pending"]), cancellationToken);
         await plan.RunAsync(new("apt-get", [.. HostScripts.AptOptions.Split(' '), "update"]), cancellationToken);
-        await plan.RunAsync(
-            new("apt-get", [.. HostScripts.AptOptions.Split(' '), "install", "--no-upgrade", .. packages]), cancellationToken);
+        await plan.RunAsync(new("apt-get", [.. HostScripts.AptOptions.Split(' '), "install", option, .. packages]), cancellationToken);
     }
 }

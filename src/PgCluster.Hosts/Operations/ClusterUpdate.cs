@@ -77,7 +77,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
 
         foreach (var host in Fleet.Hosts)
         {
-            var changes = string.Join("; ", host.PackageChange.Concat(_previews[host.Name][..^1].SelectMany(result => result.Changes)));
+            var changes = string.Join("; ", host.PackageChange.Union(_previews[host.Name][..^1].SelectMany(result => result.Changes)));
             if (changes.Length > 0 || everyHost || DueCertificates.Contains(host.Name))
             {
                 Add("update", changes.Length > 0 ? changes : "copy the files, and reload the services", [host.Name],

@@ -63,6 +63,7 @@ internal abstract class HostOperation : Operation
         Fleet.Suspended = (await Store.ListAsync(StoreKeys.Suspended, cancellationToken)).Contains("")
             ? Fleet.Names
             : await Store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken);
+        Fleet.PostgresVersion = (await Store.ReadStateAsync(cancellationToken)).Cluster?.MajorVersion;
         Verification.Before = await ClusterConnection.OrNullAsync(Tasks.UseAsync(cluster => cluster.CheckAsync(cancellationToken)));
         Pass(await Store.CheckLockAsync(cancellationToken) is { } held
             ? held with { Status = CheckStatus.Warning, Remedy = "the hosts are changed when that operation has finished" }
@@ -75,7 +76,7 @@ internal abstract class HostOperation : Operation
     {
         foreach (var (name, results) in await Fleet.PreviewAsync(Fleet.UpdateOf, cancellationToken))
         {
-            var changes = string.Join("; ", Fleet[name].PackageChange.Concat(results.SelectMany(result => result.Changes)));
+            var changes = string.Join("; ", Fleet[name].PackageChange.Union(results.SelectMany(result => result.Changes)));
             Pass(results.SelectMany(result => result.Checks).Where(check => check.Name != EtcdService.MembersCheck));
             Pass(changes.Length == 0 ? null : new PreflightCheck("HostCurrent", CheckStatus.Warning, $"{name} is also updated: {changes}"));
         }

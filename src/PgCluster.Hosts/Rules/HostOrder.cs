@@ -33,6 +33,7 @@ internal sealed record HostOrder(HostTask Task, string Name, string? Config)
 
     public string InitialCluster { get; init; } = "";
 
+    /// <summary>The major version that a node must be able to run. Its data may have another one.</summary>
     public int? PostgresVersion { get; init; }
 
     public long? PostgresUserId { get; init; }
@@ -74,7 +75,8 @@ internal enum HostTask
 internal sealed record FileCopy(string Path, string Content, bool IsSecret);
 
 /// <param name="Changes">What was done or, in a preview, what would be done.</param>
-internal sealed record HostResult(IReadOnlyList<PreflightCheck> Checks, IReadOnlyList<string> Changes, IReadOnlyList<FileCopy> Files);
+internal sealed record HostResult(
+    IReadOnlyList<PreflightCheck> Checks, IReadOnlyList<string> Changes, IReadOnlyList<FileCopy> Files, bool InstallsPackages);
 
 [JsonSerializable(typeof(HostOrder[]))]
 [JsonSerializable(typeof(HostResult[]))]

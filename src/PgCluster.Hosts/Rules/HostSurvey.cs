@@ -103,7 +103,7 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
 
     /// <summary>The upstream version of a package in the host's repositories; null when they lack it.</summary>
     public Version? Offered(string package) => _values["offer"].Select(offer => offer.Split(' ')).Where(words => words[0] == package)
-        .Select(words => Version.TryParse(words[^1].Split(':')[^1].Split('-', '+', '~')[0], out var version) ? version : null).Max();
+        .Select(words => AptOutput.UpstreamOf(words[^1])).Max();
 
     private string? Value(string key) => _values[key].FirstOrDefault();
 

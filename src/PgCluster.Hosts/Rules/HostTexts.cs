@@ -15,6 +15,10 @@ internal static class HostTexts
 
     public static string AgentEnvironment => Lines("# Variables of PgCluster's units.", "PGCLUSTER_LOG_FORMAT=text");
 
+    public static string KeepCluster => Lines(
+        "PgCluster uses this directory and its data_directory, which may have a newer major version than the path says.",
+        "While this file exists, neither pg_dropcluster nor the purge of a package deletes them.");
+
     public static string AgentUnit(NodeConfig node) => Lines(
         Generated, "[Unit]", $"RequiresMountsFor=\"{node.DataDirectory.Replace("%", "%%", StringComparison.Ordinal)}\"",
         "[Service]", $"Environment=PGCLUSTER_NODE={node.Name}");

@@ -22,6 +22,9 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
 
     public bool HasConfig => File.Exists(ConfigFile);
 
+    /// <summary>True if New-PgCluster has created the directory. A manual setup may have its CAs in the same places.</summary>
+    public bool IsManaged => Authorities.Exist && File.Exists(TargetsFile);
+
     public ClusterAuthorities Authorities { get; } = new(path, time);
 
     /// <summary>The configuration. Like the other drafts, a new value stays in memory until <see cref="Save"/>.</summary>

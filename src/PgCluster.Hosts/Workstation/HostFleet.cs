@@ -22,6 +22,9 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     /// <summary>The hosts that are out of service.</summary>
     public IReadOnlyCollection<string> Suspended { get; set; } = [];
 
+    /// <summary>The cluster's major version; null while it is unknown.</summary>
+    public int? PostgresVersion { get; set; }
+
     public IReadOnlyList<string> WithoutEtcdData =>
         [.. Hosts.Where(host => !host.Survey.UsedPaths.Contains(EtcdLog(folder.Config.Name))).Select(h => h.Name)];
 
@@ -78,6 +81,7 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
 
     public HostOrder Order(HostTask task, string name) => new(task, name, folder.Document.Text)
     {
+        PostgresVersion = PostgresVersion,
         KeepsStopped = Suspended.Contains(name),
         RestrictsPeers = Hosts.Exists(host => host.Survey.RestrictsEtcdPeers),
         Files = task switch

@@ -54,6 +54,12 @@ internal sealed class ManagedHost(HostSurvey survey, PackageFile? package, TimeP
     public async Task<string> RunAsync(HostOrder[] orders, CancellationToken cancellationToken)
     {
         await InstallPackageAsync(cancellationToken);
+        return await ApplyAsync(orders, cancellationToken);
+    }
+
+    /// <summary>Like <see cref="RunAsync"/>, but keeps the installed package pgcluster, whose upgrade would reload the daemons.</summary>
+    public async Task<string> ApplyAsync(HostOrder[] orders, CancellationToken cancellationToken)
+    {
         var results = await SendAsync(orders, "", cancellationToken);
         return results.SelectMany(result => result.Checks).FirstOrDefault(check => check.Status == CheckStatus.Failed) is { } failed
             ? throw new PgClusterException(failed.Reason, failed.InOneLine()) { Target = Name }

@@ -78,6 +78,9 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
     public Task<bool> AreRolesEnforcedAsync(CancellationToken cancellationToken) =>
         UseAsync(store => EtcdRolesCheck.AreEnforcedAsync(store.Client, cancellationToken));
 
+    public Task<ClusterState> ReadStateAsync(CancellationToken cancellationToken) =>
+        UseAsync(store => ClusterState.ReadAsync(store, folder.Config, cancellationToken));
+
     public Task<bool> HasBackupAsync(CancellationToken cancellationToken) =>
         UseAsync(async store => (await BackupRecords.ReadAsync(store, cancellationToken)).Status?.Newest is not null);
 

@@ -24,6 +24,7 @@ internal static class NextStartChecks
             .. Judge(
                 OneStarter, hosts, (node, units) => StartersOf(node, units, armed),
                 names => $"only the agent starts PostgreSQL on {names}"),
+            .. hosts.Where(host => host.Units.DroppedWithVersion is not null).Select(host => PurgeOf(host.Name, host.Units)),
         ];
     }
 
@@ -100,6 +101,10 @@ internal static class NextStartChecks
                 Disarm(node, other.Name), Reason.InvalidConfiguration);
         }
     }
+
+    private static PreflightCheck PurgeOf(string node, HostUnits units) => new("PurgeKeepsData", CheckStatus.Warning,
+        $"the upgraded data of {node} is registered in /etc/postgresql/{units.DroppedWithVersion}, so pg_dropcluster or a purge of "
+        + $"postgresql-{units.DroppedWithVersion} would delete it", Setup(node)) { Node = node };
 
     private static PreflightCheck[] KeeperOf(string node, HostUnits units) => units switch
     {

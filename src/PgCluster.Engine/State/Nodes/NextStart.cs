@@ -25,6 +25,9 @@ internal sealed record HostUnits
     /// <summary>The value in that cluster's start.conf.</summary>
     public string? StartMode { get; init; }
 
+    /// <summary>The old major version whose package would delete the upgraded data when it is purged; null for none.</summary>
+    public string? DroppedWithVersion { get; init; }
+
     /// <summary>Other units that are known to start this data directory.</summary>
     public IReadOnlyList<SystemdUnit>? Others { get; init; }
 }

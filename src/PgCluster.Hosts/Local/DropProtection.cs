@@ -1,0 +1,64 @@
+using PgCluster.Adapters.Postgres;
+
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// A major upgrade leaves a Debian cluster registered in /etc/postgresql/OLD. Purging postgresql-OLD runs pg_dropcluster for it, which
+/// would delete the upgraded data. A diversion of that program prevents this, and outlasts upgrades of its package.
+/// </summary>
+internal sealed class DropProtection(HostPlan plan, DebianCluster cluster)
+{
+    private const string Program = DebianCluster.DropProgram;
+
+    private static readonly HostFile Wrapper = new(Program, $"""
+        #!/bin/sh
+        # Written by pgcluster host setup. To restore Debian's program, delete this file and run:
+        #   dpkg-divert --local --rename --remove {Program}
+        directory=/etc/postgresql
+        for argument; do
+            case $argument in -*) ;; *) directory=$directory/$argument ;; esac
+        done
+        [ -e "$directory/{DebianCluster.KeepFileName}" ] || exec {DebianCluster.DivertedDropProgram} "$@"
+        echo "pg_dropcluster: keeping $directory and its data, which PgCluster uses; see {DebianCluster.KeepFileName} there" >&2
+
+        # The purge of a package continues.
+        [ -n "$DPKG_MAINTSCRIPT_PACKAGE" ]
+
+        """)
+    {
+        Mode = HostFile.Readable | UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute,
+    };
+
+    private int? DataVersion => PostgresBinaries.ReadMajor(plan.Host.Node!.DataDirectory);
+
+    public void Plan()
+    {
+        if (cluster.IsOtherThan(plan.Order.PostgresVersion ?? DataVersion) && !(cluster.IsProtected && Wrapper.IsCurrent))
+        {
+            plan.Add("protect", $"keep pg_dropcluster from deleting {cluster.Version}/{cluster.Name}", async token =>
+            {
+                new HostFile(cluster.KeepFile, HostTexts.KeepCluster, plan.Account).Write();
+                await DivertAsync("--add", token);
+                Wrapper.Write();
+            });
+        }
+    }
+
+    /// <summary>Upgraded data that stays on the host keeps its protection.</summary>
+    public void PlanRemoval()
+    {
+        if (cluster.IsProtected && (plan.Order.RemovesData || !cluster.IsOtherThan(DataVersion)))
+        {
+            plan.Add("protect", "restore Debian's pg_dropcluster", async token =>
+            {
+                File.Delete(Program);
+                await DivertAsync("--remove", token);
+                using var identity = FileSystemIdentity.At(cluster.KeepFile, plan.Account);
+                File.Delete(cluster.KeepFile);
+            });
+        }
+    }
+
+    private Task<string> DivertAsync(string action, CancellationToken cancellationToken) => plan.RunAsync(
+        new("dpkg-divert", ["--local", "--rename", "--divert", DebianCluster.DivertedDropProgram, action, Program]), cancellationToken);
+}

@@ -1,0 +1,47 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Tries the installation of a major version with fresh package lists. The host's own lists stay as they are.</summary>
+internal sealed class PackageTrial(HostPlan plan) : IDisposable
+{
+    private readonly DirectoryInfo _lists = Directory.CreateTempSubdirectory("pgcluster-lists-");
+
+    private string Name => plan.Host.Name;
+
+    private string[] Options =>
+        ["-o", $"Dir::State::Lists={_lists.FullName}", "-o", "Dir::Cache::pkgcache=", "-o", "Dir::Cache::srcpkgcache="];
+
+    /// <summary>Adds its checks to the plan, and returns the outdated packages for which the repositories have a recent version.</summary>
+    public async Task<IReadOnlyList<string>> RunAsync(ServerPackages packages, CancellationToken cancellationToken)
+    {
+        // apt downloads as an unprivileged user only if that user can enter the folder.
+        await plan.RunAsync(new("chmod", ["755", _lists.FullName]), cancellationToken);
+        var update = await plan.TryAsync(new("apt-get", [.. Options, "-qq", "update"]), cancellationToken);
+        var offered = AptOutput.Candidates(
+            await plan.RunAsync(new("apt-cache", [.. Options, "policy", .. packages.Missing, .. packages.Outdated]), cancellationToken));
+        var upgrades = packages.HasRecentEngine(offered) ? packages.Outdated : [];
+
+        // A repository that cannot be reached is only a warning of apt.
+        plan.Checks.AddRange(packages.Check(Name, offered, plan.Host.Config.Backup.IsEnabled) is { } lacking
+            ? [update.Error.Trim().Length == 0 ? lacking : lacking with { Evidence = $"{lacking.Evidence} ({OneLine(update.Error)})" }]
+            : update.ExitCode != 0 ? [Failed("update", update)]
+            : await SimulateAsync([.. packages.Missing, .. upgrades], cancellationToken));
+        return upgrades;
+    }
+
+    public void Dispose() => _lists.Delete(recursive: true);
+
+    private async Task<IEnumerable<PreflightCheck>> SimulateAsync(string[] packages, CancellationToken cancellationToken)
+    {
+        var result = await plan.TryAsync(
+            new("apt-get", [.. Options, .. HostScripts.AptOptions.Split(' '), "--simulate", "--no-remove", "install", .. packages]),
+            cancellationToken);
+        return result.ExitCode == 0
+            ? ServerPackages.CheckUpgrades(Name, AptOutput.Upgraded(result.Output))
+            : [Failed($"--simulate --no-remove install {string.Join(' ', packages)}", result)];
+    }
+
+    private PreflightCheck Failed(string arguments, ProgramResult result) => ServerPackages.Failed(
+        Name, $"apt cannot install the packages on {Name}: {OneLine(result.Error)}", $"run apt-get {arguments} there for the details");
+
+    private static string OneLine(string text) => text.Trim().ReplaceLineEndings(" ").TrimEnd('.');
+}

@@ -1,0 +1,44 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Installs another major version of PostgreSQL on every node, beside the one that runs. No service is restarted.</summary>
+internal sealed class VersionInstallation(HostRequest request, int version, TimeProvider time) : HostOperation(request, time)
+{
+    private Dictionary<string, HostResult[]> _previews = [];
+
+    /// <summary>The nodes on which the plan installs packages, or would if it were not refused.</summary>
+    public IReadOnlyList<string> Pending => [.. _previews.Where(host => host.Value[0].InstallsPackages).Select(host => host.Key)];
+
+    /// <summary>False for the files of an exported credential, and for a cluster that was set up manually.</summary>
+    public static bool HasDirectory(string? configFile, TimeProvider time) =>
+        Path.GetFileName(configFile) == "cluster.toml" && new ClusterFolder(HostRequest.FolderOf(configFile), time).IsManaged;
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (CheckDirectory())
+        {
+            var others = Folder.Hosts.Where(host => host.Node is null).Select(host => host.Name);
+            Pass(await Fleet.AddAllAsync(others, cancellationToken));
+            var running = (await Store.ReadMembershipAsync(cancellationToken)).Nodes.Select(node => node.Name);
+            Pass(FolderChecks.Membership(Folder.Config, [.. running], Fleet.Excluded));
+            Pass(Fleet.Excluded.Except(others).Select(name => new PreflightCheck(
+                ServerPackages.CheckName, CheckStatus.Warning, $"no packages are installed on the excluded host {name}",
+                "run Update-PgCluster when it is back")));
+
+            // A host that is down does not hide the obstacles of the others.
+            Fleet.Hosts.RemoveAll(host => Fleet.ObstacleOf(host) is not null);
+            _previews = await Fleet.PreviewAsync(OrdersOf, cancellationToken);
+            Pass(_previews.Values.SelectMany(results => results[0].Checks));
+        }
+
+        return CreatePlan(OperationKinds.InstallVersion, null, () =>
+        {
+            foreach (var hosts in Fleet.Names.GroupBy(name => string.Join("; ", _previews[name][0].Changes)).Where(g => g.Key.Length > 0))
+            {
+                Add("install", hosts.Key, [.. hosts], token => Task.WhenAll(hosts.Select(n => Fleet[n].ApplyAsync(OrdersOf(n), token))));
+            }
+        });
+    }
+
+    // With the host's own configuration, because the directory may have edits that Update-PgCluster has not applied.
+    private HostOrder[] OrdersOf(string name) => [new(HostTask.Install, name, null) { PostgresVersion = version }];
+}

@@ -1,0 +1,81 @@
+using System.Text.RegularExpressions;
+
+namespace PgCluster.Hosts;
+
+/// <summary>The Debian packages that a node lacks for a major version of PostgreSQL.</summary>
+/// <param name="installed">The version of each installed package.</param>
+/// <param name="dataVersion">The major version of the node's data; null without data.</param>
+internal sealed partial class ServerPackages(IReadOnlyDictionary<string, string> installed, int? dataVersion, int version)
+{
+    public const string CheckName = "HostPackages";
+
+    private const string BackupEngine = "pgbackrest";
+    private const int FirstWithJitPackage = 18;
+
+    /// <summary>The server, and the counterparts of the extensions and procedural languages of the node's present version.</summary>
+    public IReadOnlyList<string> Missing =>
+    [
+        .. installed.Keys.Select(CounterpartOf).OfType<string>().Order(StringComparer.Ordinal).Prepend(ServerOf(version))
+            .Except(installed.Keys),
+    ];
+
+    /// <summary>The installed packages that are too old for a version that the node is about to get.</summary>
+    public IReadOnlyList<string> Outdated =>
+        dataVersion != version && installed.ContainsKey(BackupEngine) && !HasRecentEngine(installed) ? [BackupEngine] : [];
+
+    /// <summary>Null on a new host. The data directory is also empty while the agent replaces the data of the old version.</summary>
+    public int? PresentVersion => dataVersion ?? (installed.ContainsKey(ServerOf(version)) ? version
+        : Enumerable.Range(10, 90).Where(major => installed.ContainsKey(ServerOf(major))).Max(major => (int?)major));
+
+    /// <summary>False if postgres.bin_directory names programs that an administrator installs.</summary>
+    public static bool AreUsedBy(PostgresConfig config) => config.BinDirectory.Length == 0 || DebianPath().IsMatch(config.BinDirectory);
+
+    public bool HasRecentEngine(IReadOnlyDictionary<string, string> packages) =>
+        AptOutput.UpstreamOf(packages.GetValueOrDefault(BackupEngine, "")) >= BackupEngineVersions.OldestFor(version);
+
+    /// <summary>Names every package that the repositories lack; null if they have all.</summary>
+    /// <param name="offered">The version that apt would install, by package.</param>
+    public PreflightCheck? Check(string host, IReadOnlyDictionary<string, string> offered, bool hasBackups)
+    {
+        var engine = Outdated.Where(_ => hasBackups && !HasRecentEngine(offered))
+            .Select(name => $"{name} {BackupEngineVersions.OldestFor(version)} or later");
+        var lacking = string.Join(", ", Missing.Except(offered.Keys).Concat(engine));
+        return lacking.Length == 0 ? null : Failed(
+            host, $"the repositories of {host} do not offer {lacking}",
+            "add a package repository, such as that of the PostgreSQL project; remove the packages of extensions that you do not use");
+    }
+
+    /// <summary>Checks the installed packages that apt would upgrade as dependencies.</summary>
+    public static IEnumerable<PreflightCheck> CheckUpgrades(string host, IReadOnlyCollection<string> upgraded)
+    {
+        if (upgraded.Intersect(["pgbouncer", "etcd-server"]).ToArray() is [_, ..] services)
+        {
+            yield return Failed(host, $"apt would also upgrade and restart {string.Join(" and ", services)} on {host}",
+                "upgrade those packages first, with Invoke-PgMaintenance");
+        }
+
+        if (upgraded.Contains("libc6"))
+        {
+            yield return new(CheckName, CheckStatus.Warning, $"apt also upgrades libc6 on {host}, which can change its collations",
+                "use packages that were built for this release of the operating system, or reindex the text indexes") { Node = host };
+        }
+    }
+
+    public static PreflightCheck Failed(string host, string evidence, string remedy) =>
+        new(CheckName, CheckStatus.Failed, evidence, remedy, Reason.MissingProgram) { Node = host };
+
+    private static string ServerOf(int major) => Invariant($"postgresql-{major}");
+
+    private string? CounterpartOf(string package) =>
+        Extension().Match(package).Groups["major"] is { Success: true } major && major.Value == Invariant($"{PresentVersion}")
+        && (version >= FirstWithJitPackage || !package.EndsWith("-jit", StringComparison.Ordinal))
+            ? Invariant($"{package[..major.Index]}{version}{package[(major.Index + major.Length)..]}")
+            : null;
+
+    // postgresql-15-cron, postgresql-plpython3-15 and timescaledb-2-postgresql-15, but no debug symbols.
+    [GeneratedRegex(@"^(?:postgresql-(?<major>\d+)-.+|postgresql-pl\w+-(?<major>\d+)|.+-postgresql-(?<major>\d+))(?<!-dbg|-dbgsym)$")]
+    private static partial Regex Extension();
+
+    [GeneratedRegex(@"^/usr/lib/postgresql/\d\d/bin/?$")]
+    private static partial Regex DebianPath();
+}
