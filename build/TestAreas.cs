@@ -10,6 +10,7 @@ static class TestAreas
     public static readonly string[] OnHosts =
     [
         "Install", "Hosts", "ExistingHosts", "Ageing", "HostUpgrade", "Disasters", "InterruptedHosts", "InterruptedUpdates", "Privileges",
+        "HostMajorUpgrade",
     ];
 
     // The longest beginning of a file's path counts.
@@ -110,6 +111,7 @@ static class TestAreas
         ["Examples"] = ("Module", false),
         ["ExistingHosts"] = ("ExistingHosts", false),
         ["Help"] = ("Module", true),
+        ["HostMajorUpgrade"] = ("HostMajorUpgrade", false),
         ["Hosts"] = ("Hosts", false),
         ["HostUpgrade"] = ("HostUpgrade", false),
         ["Install"] = ("Install", true),

@@ -47,6 +47,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("existing-hosts", "ExistingHosts"),
         new("ageing", "Ageing"),
         new("host-upgrade", "HostUpgrade"),
+        new("host-major-upgrade", "HostMajorUpgrade"),
         new("disasters", "Disasters"),
         new("interrupted-hosts", "InterruptedHosts"),
         new("interrupted-updates", "InterruptedUpdates"),

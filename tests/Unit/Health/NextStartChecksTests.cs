@@ -37,6 +37,10 @@ public sealed class NextStartChecksTests
         Assert.Equal(expected, Problems(Parse($"{Agent}||{unit}", "pg.service", null)));
 
     [Fact]
+    public void Upgraded_data_that_a_purge_would_delete_is_reported() =>
+        Assert.Equal("Warning PurgeKeepsData", Problems(Parse(Agent, "", null) with { DroppedWithVersion = "15" }));
+
+    [Fact]
     public void Without_systemd_only_the_start_is_checked() =>
         Assert.Equal("ServerCanStart", Assert.Single(Checks(null)).Name);
 

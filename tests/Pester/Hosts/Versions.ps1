@@ -1,0 +1,47 @@
+# For the scenarios that upgrade Debian 13 hosts from PostgreSQL 17 to 18.
+
+$ConfirmPreference = 'None'
+$hosts = 'pg01', 'pg02', 'pg03'
+
+function Invoke-OnHost([string[]] $Names, [string] $Script) {
+    $Names | ForEach-Object -Parallel {
+        $output = ssh $_ "set -e; exec 2>&1; cd /; export DEBIAN_FRONTEND=noninteractive; $using:Script"
+        if ($LASTEXITCODE) { throw "${_}: $output" }
+        "${_}: $output"
+    } | Sort-Object
+}
+
+# See next-version.sh.
+function Add-PackageSource([string[]] $Names, [string] $Suite) {
+    $null = Invoke-OnHost $Names "echo 'deb [trusted=yes] file:/opt/repository/$Suite ./' >>/etc/apt/sources.list"
+}
+
+function Get-ServerPackage([string[]] $Names) {
+    Invoke-OnHost $Names 'dpkg --get-selections "postgresql-1*" | sed -n "s/\t\+install//p"'
+}
+
+function Get-ServerVersion {
+    Invoke-OnHost (Get-PgClusterNode).Name 'runuser -u postgres -- psql -XAtc "SHOW server_version_num" | cut -c 1-2'
+}
+
+function Get-ServiceProcess {
+    Invoke-OnHost $hosts 'systemctl show -p MainPID etcd pgbouncer pgcluster-supervise; head -n 1 /run/postgresql/.s.PGSQL.5432.lock'
+}
+
+# Purges the old version under clients, reboots the primary's host, and adds a host that never had the old version.
+function Measure-Aftermath {
+    $seen.Purge = Measure-Task { $seen.PurgeOutput = Invoke-OnHost $hosts 'apt-get -qq purge postgresql-17 postgresql-client-17' }
+    $seen.Drift = @(Get-Drift)
+    $primary = (Get-PgCluster).Primary
+    $seen.Reboot = Measure-Task -Stopped $primary { Restart-BedHost $primary }
+
+    bed boot pg04
+    Add-PackageSource pg04 sid
+    $null = Add-PgClusterNode pg04 -Install
+    Move-Primary pg04
+    $seen.Drift += @(Get-Drift)
+    $seen.Packages = Get-ServerPackage ($hosts + 'pg04')
+    $seen.Versions = Get-ServerVersion
+    $seen.Rows = Invoke-AsPostgres 'SELECT count(*) FROM orders'
+    $seen.Problems = Get-Problem
+}
