@@ -31,7 +31,8 @@ internal static class AgentInspector
             ("tls.ca_file", tls.CaFile), ("tls.cert_file", tls.CertFile), ("tls.key_file", tls.KeyFile),
             ("etcd.ca_file", etcd.CaFile), ("etcd.cert_file", etcd.CertFile), ("etcd.key_file", etcd.KeyFile),
             ("etcd.password_file", etcd.PasswordFile), ("postgres.ca_file", postgres.CaFile),
-            ("postgres.password_file", postgres.PasswordFile), ("postgres.bin_directory", postgres.BinDirectory),
+            ("postgres.password_file", postgres.PasswordFile),
+            ("postgres.bin_directory", postgres.BinDirectory.Length == 0 ? "" : PostgresBinaries.Find(null, postgres.BinDirectory)),
         ];
         var unreadable = paths.Where(p => p.Path.Length > 0 && !PathAccess.CanRead(p.Path, null)).Select(p => $"{p.Path} ({p.Option})");
         return string.Join(", ", unreadable) is { Length: > 0 } list ? $"it cannot read {list}" : null;

@@ -24,15 +24,15 @@ internal static partial class PostgresBinaries
 
     /// <summary>
     /// Applies postgres.bin_directory. A major version in that path follows the data, so that a major upgrade changes no configuration
-    /// file: /opt/pg15/bin stands for /opt/pg18/bin if that exists.
+    /// file: /opt/pg15/bin stands for /opt/pg18/bin if that exists. Without data, a removed version stands for the newest one.
     /// </summary>
     /// <inheritdoc cref="Find(int?)"/>
     public static string Find(int? major, string configured) =>
         configured.Length == 0 ? Find(major)
-        : major is null ? configured
+        : major is null && Path.Exists(Path.Combine(configured, "postgres")) ? configured
         : VersionInPath().Matches(configured).Reverse()
-            .Select(match =>
-                string.Create(CultureInfo.InvariantCulture, $"{configured[..match.Index]}{major}{configured[(match.Index + 2)..]}"))
+            .SelectMany(_ => major is { } known ? [known] : Enumerable.Range(10, 90).Reverse(), (match, version) =>
+                string.Create(CultureInfo.InvariantCulture, $"{configured[..match.Index]}{version}{configured[(match.Index + 2)..]}"))
             .FirstOrDefault(directory => File.Exists(Path.Combine(directory, "postgres")), configured);
 
     /// <summary>Major version of a data directory; null when it has no PG_VERSION.</summary>
