@@ -20,6 +20,9 @@ public sealed record MajorUpgradeRequest
 
     /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
+
+    /// <summary>For a preview, the nodes that get packages before the upgrade is planned again.</summary>
+    internal IReadOnlyList<string>? AwaitingPackages { get; init; }
 }
 
 /// <summary>The details of a major upgrade or its rehearsal.</summary>

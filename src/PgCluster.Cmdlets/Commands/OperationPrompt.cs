@@ -23,8 +23,8 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
     /// <summary>What -WhatIf returns.</summary>
     public IEnumerable<object> Preview { get => field ?? operation.Plan.Steps; init; }
 
-    /// <summary>What the run returns.</summary>
-    public Func<OperationReport, object> Result { get; init; } = report => report;
+    /// <summary>What the run returns; null for nothing.</summary>
+    public Func<OperationReport, object?> Result { get; init; } = report => report;
 
     /// <summary>How it ended, in a sentence.</summary>
     public Func<OperationReport, string> Summary
@@ -101,7 +101,11 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
             return;
         }
 
-        await pipeline.WriteAsync(Result(report));
+        if (Result(report) is { } result)
+        {
+            await pipeline.WriteAsync(result);
+        }
+
         if (report.Outcome != OperationOutcome.Succeeded)
         {
             // The need for an operator is more important than the reason of the first failure.

@@ -1,13 +1,14 @@
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
+using PgCluster.Hosts;
 
 namespace PgCluster.Commands;
 
 /// <summary>Upgrades a cluster to another major version of PostgreSQL while its poolers are paused.</summary>
 [Cmdlet(VerbsData.Update, "PgClusterVersion", DefaultParameterSetName = Upgrade, SupportsShouldProcess = true)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
-public sealed class UpdatePgClusterVersionCommand : MembershipCmdlet
+public sealed class UpdatePgClusterVersionCommand : HostCmdlet
 {
     private const string Upgrade = "Upgrade";
 
@@ -16,7 +17,7 @@ public sealed class UpdatePgClusterVersionCommand : MembershipCmdlet
     [ValidateRange(10, 99)]
     public int To { get; set; }
 
-    /// <summary>Runs only the checks and the rehearsal. Clients are not affected.</summary>
+    /// <summary>Only installs the packages, and runs the checks and the rehearsal. Clients are not affected.</summary>
     [Parameter(ParameterSetName = Upgrade)]
     public SwitchParameter RehearseOnly { get; set; }
 
@@ -41,6 +42,17 @@ public sealed class UpdatePgClusterVersionCommand : MembershipCmdlet
     [ValidateNotNullOrEmpty]
     public string? PesterPath { get; set; }
 
+    /// <summary>Hosts that are down. They get their packages from a later <c>Update-PgCluster</c>.</summary>
+    [Parameter(ParameterSetName = Upgrade)]
+    [ValidateNotNull]
+    [NameFromObject("node")]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string[] ExcludeNode { get; set; } = [];
+
+    /// <summary>Installs no packages, and does not use ssh, although the session has a cluster directory.</summary>
+    [Parameter(ParameterSetName = Upgrade)]
+    public SwitchParameter SkipInstall { get; set; }
+
     /// <summary>Returns to the standby that has kept the old version.</summary>
     [Parameter(Mandatory = true, ParameterSetName = nameof(Rollback))]
     public SwitchParameter Rollback { get; set; }
@@ -60,7 +72,20 @@ public sealed class UpdatePgClusterVersionCommand : MembershipCmdlet
             To = To, RehearseOnly = RehearseOnly, SkipRehearsal = SkipRehearsal, WithData = WithData, Why = Reason, Actor = Caller.Name,
         };
         var checks = await UserChecks.CreateAsync(pipeline, Session, ScriptBlock, PesterPath);
+
+        // This plan comes first, so that another cluster manager or a wrong version is refused before any ssh.
         var operation = await Client.PrepareAsync(request, checks, cancellationToken);
+        if (await PlanInstallationAsync(pipeline, operation.Details.From, cancellationToken) is { } installation)
+        {
+            var preview = await Client.PrepareAsync(request with { AwaitingPackages = installation.Pending }, checks, cancellationToken);
+            if (!await InstallAsync(pipeline, installation, preview, cancellationToken))
+            {
+                return;
+            }
+
+            operation = await Client.PrepareAsync(request, checks, cancellationToken);
+        }
+
         await new OperationPrompt(pipeline, operation, $"Major upgrade of cluster '{operation.Plan.Cluster}'")
         {
             Change = UpgradeText.Change(operation),
@@ -74,6 +99,56 @@ public sealed class UpdatePgClusterVersionCommand : MembershipCmdlet
             },
         }.RunAsync(cancellationToken);
     }
+
+    /// <summary>Null if the hosts need no change, or are not managed through this session.</summary>
+    private async Task<VersionInstallation?> PlanInstallationAsync(CmdletPipeline pipeline, int from, CancellationToken cancellationToken)
+    {
+        if (SkipInstall || from == 0 || from >= To || !VersionInstallation.HasDirectory(Session.ConfigFile, TimeProvider.System))
+        {
+            return null;
+        }
+
+        var installation = new VersionInstallation(RequestFor(ExcludeNode), To, TimeProvider.System);
+        var plan = await installation.PlanAsync(cancellationToken);
+        Warn(pipeline, plan.HasNothingToDo ? plan.Checks : []);
+        return plan.HasNothingToDo ? null : installation;
+    }
+
+    /// <summary>Returns true if the packages were installed. Any obstacle of the upgrade also refuses the installation.</summary>
+    private async Task<bool> InstallAsync(
+        CmdletPipeline pipeline, VersionInstallation installation, IOperation<MajorUpgrade> upgrade, CancellationToken cancellationToken)
+    {
+        if (upgrade.Plan with { Checks = [.. installation.Plan.Checks, .. upgrade.Plan.Checks] } is { Refusal: { } refusal } both)
+        {
+            Warn(pipeline, both.Checks);
+            throw refusal;
+        }
+
+        var isInstalled = false;
+        var prompt = new OperationPrompt(pipeline, installation, $"Install PostgreSQL {To} for cluster '{upgrade.Plan.Cluster}'")
+        {
+            Change = $"Install the packages of PostgreSQL {To}. Then: {UpgradeText.Change(upgrade)}",
+            Preview = installation.Plan.Steps.Concat(upgrade.Plan.Steps).Select((step, index) => step with { Number = index + 1 }),
+            IsResumable = true,
+            Result = report =>
+            {
+                isInstalled = report.Outcome == OperationOutcome.Succeeded;
+                return isInstalled ? null : report;
+            },
+        };
+        if (!await prompt.AskAsync())
+        {
+            // Otherwise, the plan that follows the installation shows its warnings.
+            Warn(pipeline, upgrade.Plan.Checks);
+            return false;
+        }
+
+        await prompt.CarryOutAsync(cancellationToken);
+        return isInstalled;
+    }
+
+    private static void Warn(CmdletPipeline pipeline, IEnumerable<PreflightCheck> checks) =>
+        checks.Where(check => check.Status == CheckStatus.Warning).Select(check => check.InOneLine()).ToList().ForEach(pipeline.Warning);
 
     private async Task RollBackAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {

@@ -22,7 +22,7 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
     {
         await (sources.Count > 0 ? RecoverDirectoryAsync(cancellationToken) : Task.CompletedTask);
         if (Pass(FolderChecks.Layout(Folder)) && Pass(await Fleet.AddAllAsync([], cancellationToken))
-            && Pass([.. Check(), CheckEtcdRestart()]))
+            && Pass(await CheckRollbackNodeAsync(cancellationToken)) && Pass([.. Check(), CheckEtcdRestart()]))
         {
             Fleet.SendsPasswords = false;
             _arePasswordsWrong = await ArePasswordsWrongAsync(cancellationToken);
@@ -57,6 +57,16 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
 
         Pass(Fleet.Known(hosts[0].Name).Node is null ? FolderChecks.Failed($"{hosts[0].Name} is not a node", "name a node first") : null);
     }
+
+    /// <summary>The agents could not log in after a rollback. With lost or expired certificates, etcd cannot be asked.</summary>
+    private async Task<PreflightCheck?> CheckRollbackNodeAsync(CancellationToken cancellationToken) =>
+        sources.Count == 0 && !HasExpired && !Next.ArePasswordsPending && !Next.AreCertificatesPending
+        && await ClusterConnection.OrNullAsync(Store.ReadStateAsync(cancellationToken))
+            is { Upgrade: { Phase: UpgradePhases.Upgraded, RollbackNode: { } node } upgrade }
+            ? new("UpgradeCompleted", CheckStatus.Failed,
+                Invariant($"{node} keeps PostgreSQL {upgrade.From} for a rollback, and would not get the new passwords"),
+                "run Complete-PgClusterUpgrade first", Reason.NodeNeeded)
+            : null;
 
     private IEnumerable<PreflightCheck> Check()
     {

@@ -12,11 +12,14 @@ internal sealed partial class ServerPackages(IReadOnlyDictionary<string, string>
     private const string BackupEngine = "pgbackrest";
     private const int FirstWithJitPackage = 18;
 
-    /// <summary>The server, and the counterparts of the extensions and procedural languages of the node's present version.</summary>
+    /// <summary>
+    /// The server, and the counterparts of the extensions and procedural languages of the node's present version. The agent also needs
+    /// the server of the data's version, to inspect that data before it is replaced.
+    /// </summary>
     public IReadOnlyList<string> Missing =>
     [
         .. installed.Keys.Select(CounterpartOf).OfType<string>().Order(StringComparer.Ordinal).Prepend(ServerOf(version))
-            .Except(installed.Keys),
+            .Append(ServerOf(dataVersion ?? version)).Except(installed.Keys),
     ];
 
     /// <summary>The installed packages that are too old for a version that the node is about to get.</summary>

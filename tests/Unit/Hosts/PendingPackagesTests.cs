@@ -1,0 +1,15 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Tests.Unit.Hosts;
+
+public sealed class PendingPackagesTests
+{
+    [Theory]
+    [InlineData("NewPrograms", "pg01", CheckStatus.Warning)]
+    [InlineData("BackupEngine", "pg01", CheckStatus.Warning)]
+    [InlineData("NewExtensions", "pg01", CheckStatus.Warning)]
+    [InlineData("NewPrograms", "pg02", CheckStatus.Failed)]
+    [InlineData("UpgradeSpace", "pg01", CheckStatus.Failed)]
+    public void Only_what_the_installation_can_supply_is_excused(string name, string node, CheckStatus status) =>
+        Assert.Equal(status, PendingPackages.Excuse([new(name, CheckStatus.Failed, "missing") { Node = node }], ["pg01"]).Single().Status);
+}
