@@ -91,6 +91,9 @@ BeforeDiscovery {
         'Test-PgSwitchover'     = 'Accept', 'CopyRoles', 'CopySchema', 'Detailed', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoOwner', 'NoWayBack', 'Rollback', 'Schema',
             'SourceUri', 'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify'
         'Unregister-PgCluster'  = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'
+        'Update-PgClusterVersion' = 'AllowDataLoss', 'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'Package', 'PesterPath', 'Reason', 'RehearseOnly', 'Rollback',
+            'ScriptBlock', 'SkipInstall', 'SkipRehearsal', 'To', 'WhatIf', 'WithData'
+        'Complete-PgClusterUpgrade' = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'
         'Update-PgDaemon'       = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeoutSec', 'Name', 'Reason', 'WhatIf'
         'Wait-PgClusterNode'    = 'ConfigFile', 'Connection', 'For', 'Name', 'Timeout'
         'Wait-PgOperation'      = 'ConfigFile', 'Connection', 'Id'
@@ -223,7 +226,7 @@ Describe 'Cmdlets that change something' {
             $attribute = $cmdlet.ImplementingType.GetCustomAttributes([Management.Automation.CmdletAttribute], $false)[0]
             if ($attribute.ConfirmImpact -eq 'High') { $cmdlet.Name }
         }
-        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgBackup', 'Remove-PgCluster', 'Remove-PgClusterNode', 'Repair-PgCluster', 'Start-PgSwitchover', 'Stop-PgActivity', 'Unregister-PgCluster', 'Update-PgCluster'
+        $impact | Sort-Object | Should -Be 'Complete-PgClusterRestore', 'Complete-PgClusterUpgrade', 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgBackup', 'Remove-PgCluster', 'Remove-PgClusterNode', 'Repair-PgCluster', 'Start-PgSwitchover', 'Stop-PgActivity', 'Unregister-PgCluster', 'Update-PgCluster'
     }
 }
 

@@ -66,6 +66,8 @@ public sealed class UpgradeRefusalTests
         var lines = await File.ReadAllLinesAsync(template, Token);
         await File.WriteAllLinesAsync(
             template, lines.Select(line => line.Split(' ')[0] == "query_wait_timeout" ? $"query_wait_timeout = {seconds}" : line), Token);
+        await lab.KillAsync("proxy-app");
+        await lab.StartAgainAsync("proxy-app");
         await Poll.UntilAsync("the pooler has reloaded", async () =>
             (await lab.Cluster.GetPoolersAsync(Token)).Any(pooler => pooler.Settings?.QueryWaitTimeoutSeconds == seconds));
     }

@@ -47,6 +47,6 @@ internal sealed class PauseForecast(IEnumerable<PoolerInfo> poolers)
         return tooShort.Length == 0
             ? new("PauseLength", CheckStatus.Passed, pause)
             : new("PauseLength", isFinal ? CheckStatus.Failed : CheckStatus.Warning, $"{pause}, but {tooShort}",
-                Invariant($"raise that to at least {needed} s in the pooler's template, or move the databases with Start-PgSwitchover"));
+                Invariant($"raise that to at least {needed} s in the pooler's template and reload its proxy, or use Start-PgSwitchover"));
     }
 }

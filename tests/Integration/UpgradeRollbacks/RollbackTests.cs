@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Integration.UpgradeRollbacks;
 
 /// <summary>The automatic return to the old version, and an operator's rollback.</summary>
 [Trait("Run", "all")]
-public sealed class WayBackTests
+public sealed class RollbackTests
 {
     private static CancellationToken Token => ClusterLab.Token;
 
