@@ -83,7 +83,7 @@ internal sealed class UpgradeRound(PlaygroundInfo playground, string versions, C
         var environment = new Dictionary<string, string?>
         {
             ["OLD"] = $"{versions}/15/bin", ["NEW"] = $"{versions}/18/bin", ["PGPASSFILE"] = playground.PasswordFile,
-            ["PGHOST"] = "127.0.0.1", ["PGPORT"] = $"{playground.Servers[0].Port}", ["PGUSER"] = "postgres",
+            ["PGHOST"] = "127.0.0.1", ["PGPORT"] = $"{new Uri(playground.Servers[0].Uri).Port}", ["PGUSER"] = "postgres",
         };
         return ExecuteAsync(
             new("sh", ["-ec", script, "sh", .. arguments])

@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Ports;
 /// <summary>Creates a data directory of another major version beside the server's own, and exchanges the two.</summary>
 internal interface IServerUpgrade
 {
-    /// <summary>Null when there is no second directory. Only the first call reads the disk.</summary>
+    /// <summary>Null when there is no second directory. The value is cached, so the main loop may read it.</summary>
     UpgradeFiles? Files { get; }
 
     /// <summary>Runs initdb beside the running primary.</summary>

@@ -29,7 +29,7 @@ public sealed class UpgradeRefusalTests
         Assert.Empty(plan.Steps);
         Assert.All(
             ["vacuum_defer_cleanup_age", "force_parallel_mode", "idle", "public.grants.item", "feed in app", "query_wait_timeout is 2 s"],
-            obstacle => Assert.Contains(obstacle, plan.Refusal.Message));
+            obstacle => Assert.Contains(obstacle, plan.Refusal?.Message));
         Assert.Equal(lab.Names, plan.Checks.Where(check => check.Objects.Contains("extension adminpack")).Select(check => check.Node));
         Assert.Contains(plan.Checks, check => check is { Name: "StandbyUpgrade", Node: "pg03", Status: CheckStatus.Warning });
 

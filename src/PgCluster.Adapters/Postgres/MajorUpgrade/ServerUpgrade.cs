@@ -117,7 +117,7 @@ internal sealed class ServerUpgrade(ServerInstance server, ServerSql db, Upgrade
     private async Task RunPgUpgradeAsync(CancellationToken cancellationToken)
     {
         var (files, survey) = (Files!, _atShutdown ?? throw server.Unavailable("was stopped by another agent process"));
-        if (survey.Archives && ArchiveQueue.Waiting(Data.Location).FirstOrDefault() is { } waiting)
+        if (survey.Archives && ArchiveQueue.Waiting(Data.Location) is [var waiting, ..])
         {
             throw server.Unavailable($"could not archive {waiting} before its shutdown", remedy: "repair the archive first");
         }

@@ -23,7 +23,10 @@ internal sealed class UpgradeDirectory(ServerInstance server)
             {
                 if (!_isRead)
                 {
-                    Files = Read(ObsoleteFile) is { } obsolete ? obsolete with { Stage = UpgradeStages.Obsolete } : Read(StageFile);
+                    // The absence of the file proves nothing while the disk is not mounted.
+                    var isMounted = File.Exists(server.InData("PG_VERSION"));
+                    field = Read(ObsoleteFile) is { } obsolete ? obsolete with { Stage = UpgradeStages.Obsolete } : Read(StageFile);
+                    _isRead = isMounted || field is not null;
                 }
 
                 return field;

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
