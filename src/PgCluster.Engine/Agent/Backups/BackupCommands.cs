@@ -123,6 +123,9 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
             }
             : cluster;
 
+        // The record of an upgrade would apply again after a later restore of its system, and would prevent that installation.
+        StoreOperation[] obsolete = cluster.IsForeign(record.SystemIdentifier) ? [new StoreOperation.Delete(StoreKeys.Upgrade)] : [];
+
         // From here on the outcome may be unknown, and a committed restore needs the files.
         copy.Keep();
         var commit = await node.Store.CommitAsync(
@@ -136,6 +139,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
                 node.OnlyReadsRepository
                     ? new StoreOperation.Delete(StoreKeys.BackupRequest)
                     : new StoreOperation.Put(StoreKeys.BackupRequest, new BackupRequest(record.Id, BackupType.Full).ToJson()),
+                .. obsolete,
             ],
             CancellationToken.None);
         if (!commit.Succeeded)
