@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
@@ -115,8 +116,10 @@ public sealed class UpdatePgClusterVersionCommand : HostCmdlet
     }
 
     /// <summary>Returns true if the packages were installed. Any obstacle of the upgrade also refuses the installation.</summary>
+    /// <param name="installation">An interface, because this assembly cannot load PgCluster.Core, which has the base class.</param>
+    [SuppressMessage("Performance", "CA1859", Justification = "See the parameter.")]
     private async Task<bool> InstallAsync(
-        CmdletPipeline pipeline, VersionInstallation installation, IOperation<MajorUpgrade> upgrade, CancellationToken cancellationToken)
+        CmdletPipeline pipeline, IOperation installation, IOperation<MajorUpgrade> upgrade, CancellationToken cancellationToken)
     {
         if (upgrade.Plan with { Checks = [.. installation.Plan.Checks, .. upgrade.Plan.Checks] } is { Refusal: { } refusal } both)
         {
