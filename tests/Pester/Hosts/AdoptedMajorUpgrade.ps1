@@ -26,10 +26,10 @@ systemctl start postgresql@17-main
 $null = New-PgCluster shop -Node $hosts -AllowFrom 10.0.0.0/24 -Adopt
 Install-Application
 Add-Content application/pgpass '*:*:*:web:web'
-Invoke-AsPostgres 'CREATE TABLE orders AS SELECT generate_series(1, 100) AS id'
+Initialize-Table
 Add-PackageSource $hosts sid
 
-$null = Update-PgClusterVersion -To 18
+$null = Update-PgClusterVersion -To 18 -WithData
 $null = Update-PgClusterVersion -Rollback -AllowDataLoss
 Wait-Healthy
 $null = Invoke-OnHost pg03 'apt-get -qq purge postgresql-18 postgresql-client-18'
@@ -39,7 +39,7 @@ $seen.RollbackDrift = @(Get-Drift)
 Move-Primary pg01
 bed cut pg03
 $seen.Down = "$(Get-ErrorOf { Update-PgClusterVersion -To 18 })"
-$null = Update-PgClusterVersion -To 18 -ExcludeNode pg03
+$null = Update-PgClusterVersion -To 18 -ExcludeNode pg03 -SkipRehearsal
 bed boot pg03
 $seen.Returned = @(Get-Drift)
 $null = Update-PgCluster

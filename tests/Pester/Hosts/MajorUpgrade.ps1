@@ -6,7 +6,7 @@ bed boot @hosts
 Add-PackageSource $hosts trixie
 $null = New-PgCluster shop -Node $hosts -AllowFrom 10.0.0.0/24 -BackupRepository /mnt/backup/shop
 Install-Application
-Invoke-AsPostgres 'CREATE TABLE orders AS SELECT generate_series(1, 100) AS id'
+Initialize-Table
 $null = Invoke-OnHost $hosts 'apt-get -qq install postgresql-17-cron'
 
 # Debian 13 has no older pgBackRest, so its own package gets an older version number.
@@ -22,14 +22,14 @@ $seen.Plan = Update-PgClusterVersion -To 18 -WhatIf | ForEach-Object { "$($_.Nam
 $seen.PackagesAfterPlan = Get-ServerPackage $hosts
 
 $seen.ProcessesBefore = Get-ServiceProcess
-$seen.Rehearsal = Measure-Task { $seen.Reports = @(Update-PgClusterVersion -To 18 -RehearseOnly).Kind }
+$seen.Rehearsal = Measure-Task { $seen.Reports = @(Update-PgClusterVersion -To 18 -RehearseOnly -WithData).Kind }
 $seen.ProcessesAfter = Get-ServiceProcess
 $seen.DebianClusters = @($hosts | ForEach-Object { ssh $_ pg_lsclusters --no-header })
 $seen.BackupEngine = ssh pg02 dpkg-query --show pgbackrest
 $seen.SecondPlan = (Update-PgClusterVersion -To 18 -WhatIf).Description
 
 $seen.Upgrade = Measure-Task {
-    Update-PgClusterVersion -To 18
+    Update-PgClusterVersion -To 18 -SkipRehearsal
     Add-Content shop/cluster.toml '# An edit that every host must get.'
     $seen.Updated = "$((Update-PgCluster).Outcome)"
     $seen.Credentials = "$(Get-ErrorOf { Update-PgCluster -NewCredentials })"

@@ -28,6 +28,16 @@ function Get-ServiceProcess {
     Invoke-OnHost $hosts 'systemctl show -p MainPID etcd pgbouncer pgcluster-supervise; head -n 1 /run/postgresql/.s.PGSQL.5432.lock'
 }
 
+# PostgreSQL 17.12 gives every new column the option pg_attver, which pg_upgrade 18.6 cannot restore. A rehearsal on the schema alone
+# would create the columns again, so the scenarios use -WithData or -SkipRehearsal.
+function Initialize-Table {
+    psql -Xqc 'CREATE TABLE writes (writer text, id int)' (Get-Uri (Get-Address pg01))
+    Invoke-AsPostgres 'CREATE TABLE orders AS SELECT generate_series(1, 100) AS id'
+    foreach ($database in 'shop', 'postgres', 'template1') {
+        Invoke-AsPostgres "\c $database`nUPDATE pg_attribute SET attoptions = NULL WHERE attrelid >= 16384 AND attoptions::text ~ 'pg_attver'"
+    }
+}
+
 # Purges the old version under clients, reboots the primary's host, and adds a host that never had the old version.
 function Measure-Aftermath {
     $seen.Purge = Measure-Task { $seen.PurgeOutput = Invoke-OnHost $hosts 'apt-get -qq purge postgresql-17 postgresql-client-17' }
