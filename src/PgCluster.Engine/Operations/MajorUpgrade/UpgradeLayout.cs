@@ -1,5 +1,6 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
@@ -20,6 +21,10 @@ internal sealed record UpgradeLayout(string Primary, string[] Standbys, string? 
         var standbys = view.Nodes.Where(node =>
             node.Postgres is { Role: NodeRole.Standby, State: NodeState.Running, ApplyDelayMs: 0, ReplayPaused: false }).ToList();
         var list = SynchronousList.Parse(primary.Postgres!.SynchronousStandbyNames);
+
+        // While the leader adds or removes a standby, its list waits for more of them than the policy requires.
+        var policy = ClusterPolicy.Apply(view.Policy, config).Synchronous;
+        list = policy.Mode == SynchronousMode.Manual ? list : list with { Count = Math.Min(list.Count, policy.Standbys) };
         var candidates = standbys.FindAll(node => node.Node is { NoFailover: false, Suspended: null });
         var kept = candidates.Where(node => standbys.Count > 1 && Without(node.Name).Slack >= 0)
             .OrderBy(node => (node.Name == planned,
