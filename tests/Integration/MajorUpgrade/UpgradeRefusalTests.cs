@@ -17,7 +17,8 @@ public sealed class UpgradeRefusalTests
         await lab.ApplySettingsAsync(
             new() { ["wal_level"] = "logical", ["vacuum_defer_cleanup_age"] = "1", ["force_parallel_mode"] = "off" });
         await lab.WriteAsync("SELECT pg_create_logical_replication_slot('idle', 'pgoutput')::text");
-        await lab.WriteAsync("CREATE EXTENSION adminpack; CREATE TABLE grants (item aclitem)");
+        await lab.WriteAsync(
+            "CREATE EXTENSION adminpack; CREATE TABLE grants (item aclitem); ALTER ROLE app SET force_parallel_mode = off");
         await lab.WriteAsync("CREATE SUBSCRIPTION feed CONNECTION 'host=/nonexistent' PUBLICATION p WITH (connect = false)");
         await lab.WriteAsync("ALTER SUBSCRIPTION feed ENABLE");
         await lab.SqlAsync("pg03", "ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "SELECT pg_reload_conf()");
@@ -30,6 +31,8 @@ public sealed class UpgradeRefusalTests
         Assert.All(
             ["vacuum_defer_cleanup_age", "force_parallel_mode", "idle", "public.grants.item", "feed in app", "query_wait_timeout is 2 s"],
             obstacle => Assert.Contains(obstacle, plan.Refusal?.Message));
+        Assert.Contains("a role or database sets force_parallel_mode", plan.Refusal.Message);
+        Assert.DoesNotContain("postmaster.pid", plan.Refusal.Message);
         Assert.Equal(lab.Names, plan.Checks.Where(check => check.Objects.Contains("extension adminpack")).Select(check => check.Node));
         Assert.Contains(plan.Checks, check => check is { Name: "StandbyUpgrade", Node: "pg03", Status: CheckStatus.Warning });
 
@@ -44,6 +47,9 @@ public sealed class UpgradeRefusalTests
         const string Sql = "SELECT current_setting('server_version_num')::int / 10000 || ' ' || count(*) FROM orders";
         await using var lab = await MajorLab.StartAsync(nodes: 2);
         await lab.WriteAsync("CREATE TABLE orders AS SELECT 1 AS id");
+        await lab.WriteAsync("""CREATE DATABASE "café's" ENCODING LATIN1 LOCALE 'C' TEMPLATE template0""");
+        await lab.RunAsServerAsync("cp", await lab.WriteAsync("SHOW ssl_cert_file"), $"{lab.DataOf("pg01")}/server.crt");
+        await lab.WriteAsync("ALTER SYSTEM SET ssl_cert_file = 'server.crt'");
         var (postmaster, request) = (lab.Postmaster("pg01"), lab.Request with { SkipRehearsal = false });
 
         await BackupLab.SucceedAsync(await lab.PlanAsync(request with { RehearseOnly = true, WithData = true }, async server =>

@@ -61,6 +61,10 @@ public sealed class RollbackTests
         Assert.Contains("transaction_timeout", (await lab.PlanRollbackAsync()).Plan.Refusal?.Message);
         await lab.ApplySettingsAsync(new() { ["transaction_timeout"] = null });
 
+        await lab.WriteAsync("ALTER SYSTEM SET io_workers = 4");
+        Assert.Contains("io_workers", (await lab.PlanRollbackAsync()).Plan.Refusal?.Message);
+        await lab.WriteAsync("ALTER SYSTEM RESET io_workers");
+
         await BackupLab.SucceedAsync(await lab.PlanRollbackAsync());
 
         await lab.UntilAllRunAsync(15);

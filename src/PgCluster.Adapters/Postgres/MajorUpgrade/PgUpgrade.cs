@@ -122,6 +122,10 @@ internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, Upgr
         return string.Concat(string.Join(' ', quoted).Select(c => c is '\\' or '"' or '$' or '`' ? $"\\{c}" : $"{c}"));
     }
 
+    /// <summary>pg_upgrade --check detects the running primary by a start that fails at its lock file.</summary>
+    private static bool IsError(string line) => line.Contains("error: ", StringComparison.OrdinalIgnoreCase)
+        || (line.Contains("FATAL: ", StringComparison.Ordinal) && !line.Contains(PostmasterFile.FileName, StringComparison.Ordinal));
+
     /// <summary>The details are in files of the new directory, which is about to be removed.</summary>
     private string Explain(ProgramResult result)
     {
@@ -129,13 +133,13 @@ internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, Upgr
         var logs = Path.Combine(newData, "pg_upgrade_output.d");
         var said = $"{result.Output}\n{result.Error}".Split('\n', Lines).Reverse()
             .TakeWhile(line => line is not ("ok" or [.., ' ', 'o', 'k'] or ['-', '-', ..]))
-            .Where(line => !line.Contains(newData, StringComparison.Ordinal) && line != "Failure, exiting").Reverse();
+            .Where(line => !line.Contains(newData, StringComparison.Ordinal)
+                && line is not ("Failure, exiting" or "the probable cause of the failure.")).Reverse();
         var details = (Directory.Exists(logs) ? Directory.GetFiles(logs, "*", SearchOption.AllDirectories) : [])
             .SelectMany(file => Path.GetExtension(file) switch
             {
                 ".txt" => File.ReadLines(file),
-                ".log" => File.ReadLines(file).Where(line => line.Contains("error: ", StringComparison.Ordinal)
-                    || line.Contains("FATAL: ", StringComparison.Ordinal)),
+                ".log" => File.ReadLines(file).Where(IsError),
                 _ => [],
             });
         var text = string.Join(

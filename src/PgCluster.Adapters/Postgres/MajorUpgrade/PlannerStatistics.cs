@@ -60,7 +60,7 @@ internal sealed partial class PlannerStatistics(ServerInstance server, Func<stri
         {
             await PostgresConnection.ScalarAsync(session, $"ANALYZE {table}", cancellationToken);
         }
-        catch (PostgresException e) when (e.InvariantSeverity == "ERROR")
+        catch (PostgresException e) when (session.State == System.Data.ConnectionState.Open)
         {
             LogSkipped(server.Logger, table, session.Database, e.MessageText);
         }

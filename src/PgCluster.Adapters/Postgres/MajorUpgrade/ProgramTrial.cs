@@ -12,7 +12,7 @@ internal sealed class ProgramTrial(ServerInstance server, ServerInstance next, S
     private static readonly string[] Programs = ["initdb", "pg_upgrade", "pg_dump", "pg_restore", "psql", "pg_basebackup"];
 
     private readonly List<PreflightCheck> _checks = [];
-    private Dictionary<string, string>? _extensions;
+    private IReadOnlyDictionary<string, string>? _extensions;
 
     private string Node => server.Options.NodeName;
 
@@ -65,7 +65,7 @@ internal sealed class ProgramTrial(ServerInstance server, ServerInstance next, S
     {
         var trial = await new ConfigurationTrial(next, settings, managed ?? new(0, new Dictionary<string, string>(), null, 0))
         {
-            OnStarted = session => CheckModulesAsync(session, survey, isConfigured: true, cancellationToken),
+            OnStarted = session => CheckObjectsAsync(session, survey, isConfigured: true, cancellationToken),
         }.RunAsync(cancellationToken);
         _checks.Add(trial switch
         {
@@ -81,60 +81,19 @@ internal sealed class ProgramTrial(ServerInstance server, ServerInstance next, S
             await using var plain = new TrialServer(next);
             await plain.CreateAsync(null, cancellationToken);
             await plain.RunAsync(
-                [], session => CheckModulesAsync(session, survey, isConfigured: false, cancellationToken), cancellationToken);
+                [], session => CheckObjectsAsync(session, survey, isConfigured: false, cancellationToken), cancellationToken);
         }
 
         return trial.Error is null;
     }
 
-    /// <param name="isConfigured">False without shared_preload_libraries, which some libraries require.</param>
-    private async Task<bool> CheckModulesAsync(
+    private async Task<VersionTrial> CheckObjectsAsync(
         NpgsqlConnection session, UpgradeSurvey? survey, bool isConfigured, CancellationToken cancellationToken)
     {
-        const string Sql = "SELECT string_agg(name || '/' || default_version, '//') FROM pg_available_extensions";
-        var databases = survey?.Databases ?? [];
-        _extensions = (await AskAsync(Sql)).Value!.Split("//").Select(row => row.Split('/')).ToDictionary(row => row[0], row => row[1]);
-        List<string> missing =
-            [.. databases.SelectMany(d => d.Extensions?.Keys ?? []).Except(_extensions.Keys).Select(e => $"extension {e}")];
-        var plugins = survey?.Slots.Select(slot => slot.Plugin).OfType<string>() ?? [];
-        foreach (var library in databases.SelectMany(d => d.Libraries ?? []).Union(plugins))
-        {
-            var error = (await AskAsync($"LOAD {Literal(library)}")).Error;
-            var counts = error is not null && (isConfigured || error.SqlState == PostgresErrorCodes.UndefinedFile);
-            missing.AddRange(counts ? [$"library {library} ({error!.MessageText})"] : []);
-        }
-
-        _checks.Add(missing.Count == 0 ? new("NewExtensions", CheckStatus.Passed, $"{Node} has every extension for PostgreSQL {next.Major}")
-            : new("NewExtensions", CheckStatus.Failed, $"PostgreSQL {next.Major} on {Node} lacks {string.Join(", ", missing)}",
-                "install their packages for the new version, or drop the extensions", Reason.MissingProgram) { Objects = missing });
-        foreach (var (locale, version) in databases.SelectMany(d => d.IcuLocales?.AsEnumerable() ?? []).Distinct())
-        {
-            var (found, error) = await AskAsync(
-                $"DROP COLLATION IF EXISTS public.trial; CREATE COLLATION public.trial (provider = icu, locale = {Literal(locale)}); "
-                + "SELECT collversion FROM pg_collation WHERE collname = 'trial'");
-            _checks.AddRange(found == version ? [] : [error is null
-                ? new("NewLocales", CheckStatus.Warning, $"on {Node}, ICU locale {locale} changes from version {version} to {found}",
-                    "use programs with the same ICU library, or run REINDEX and REFRESH VERSION for its indexes after the upgrade")
-                : new("NewLocales", CheckStatus.Failed, $"PostgreSQL {next.Major} on {Node} lacks ICU locale {locale}: {error.MessageText}",
-                    "install programs that were built with ICU")]);
-        }
-
-        return missing.Count == 0;
-
-        static string Literal(string text) =>
-            $"E'{text.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
-
-        async Task<(string? Value, PostgresException? Error)> AskAsync(string sql)
-        {
-            try
-            {
-                return (await PostgresConnection.ScalarAsync(session, sql, cancellationToken), null);
-            }
-            catch (PostgresException e)
-            {
-                return (null, e);
-            }
-        }
+        var trial = survey is null ? new([]) : await new ObjectTrial(next, session, survey, cancellationToken).RunAsync(isConfigured);
+        _checks.AddRange(trial.Checks);
+        _extensions = trial.Extensions;
+        return trial;
     }
 
     private async Task RunCheckAsync(UpgradeSurvey survey, bool isAccepted, CancellationToken cancellationToken)

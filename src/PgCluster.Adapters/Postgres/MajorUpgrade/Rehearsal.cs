@@ -124,12 +124,15 @@ internal sealed class Rehearsal(
             [
                 $"--dbname={source}", $"--file={dump}", "--schema-only", "--no-tablespaces", "--no-subscriptions", "--no-sync",
                 "--no-password", "--lock-wait-timeout=60000",
+
+                // This encoding converts nothing. A conversion would change the names of databases that have another encoding.
+                "--encoding=SQL_ASCII",
             ],
             environment, cancellationToken);
 
         // The dump also creates the role that initdb has created, so psql must continue after an error.
         List<string> errors = [];
-        await tools.RunAsync(
+        Task loading = tools.RunAsync(
             "psql",
             [
                 $"--host={old.Home}", Invariant($"--port={old.LoginTo("").Port}"), $"--username={survey.Superuser}", "--dbname=template1",
@@ -138,13 +141,13 @@ internal sealed class Rehearsal(
             new Dictionary<string, string?> { ["PGOPTIONS"] = $"{OwnSession.Options} -c lc_messages=C" }, cancellationToken,
             takeErrorLine: line =>
             {
-                errors.AddRange(line.Split("ERROR:  ", 2).Skip(1).Except([$"role \"{survey.Superuser}\" already exists"]));
+                errors.AddRange(line.Split(["ERROR:  ", "FATAL:  "], 2, StringSplitOptions.None).Skip(1)
+                    .Except([$"role \"{survey.Superuser}\" already exists"]));
                 return false;
             });
-        if (errors is [var first, ..])
-        {
-            throw server.Unavailable($"has a schema that could not be copied: {first}", remedy: "rehearse with -WithData");
-        }
+        await loading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (errors is not [var first, ..] ? loading : throw server.Unavailable(
+            $"has a schema whose dump cannot be restored: {first}", remedy: "correct or rename that object, or rehearse with -WithData"));
 
         foreach (var database in survey.Databases.Where(database => database.LargeObjects > 0))
         {

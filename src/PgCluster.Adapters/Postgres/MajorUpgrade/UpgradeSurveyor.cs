@@ -24,6 +24,9 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
             'databases', (
                 SELECT json_agg(json_build_object('name', datname) ORDER BY datname) FROM pg_database WHERE datname <> 'template0'),
             'slots', (SELECT coalesce(json_agg(s), '[]') FROM ({SlotsSql}) s),
+            'stored_settings', (
+                SELECT json_agg(DISTINCT name) FROM pg_db_role_setting, unnest(setconfig) AS item, split_part(item, '=', 1) AS name
+                WHERE name NOT LIKE '%.%'),
             'lock_slots', current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int,
             'archives', current_setting('archive_mode') <> 'off' AND archiver <> '',
             'has_unversioned_archive', current_setting('archive_mode') <> 'off' AND archiver !~ '^$|PG_VERSION|{PgBackRest.OwnCommandMark}',

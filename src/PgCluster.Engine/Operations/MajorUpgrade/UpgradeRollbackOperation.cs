@@ -21,8 +21,11 @@ internal sealed class UpgradeRollbackOperation(
             :
             [
                 .. UpgradeChecks.NotSuspended(await ReadStateAsync(cancellationToken)),
-                .. (await new UpgradePlanner(Cluster).TryAsync(kept.Name, view.Upgrade!.From, null, cancellationToken)).Checks,
-                Promotion(view, kept), RestoreChecks.OfCaller(Config, certificate) ?? Loss(view, view.Upgrade.Cutover!),
+                .. (await Task.WhenAll(view.Nodes.Where(node => node == kept || node.Answers)
+                    .Select(node => new UpgradePlanner(Cluster).TryAsync(node.Name, view.Upgrade!.From, null, cancellationToken))))
+                    .SelectMany(trial => trial.Checks)
+                    .Select(check => check.Node == kept.Name || check.Name == "NewSettings" ? check : UpgradePlanner.Soften(check)),
+                Promotion(view, kept), RestoreChecks.OfCaller(Config, certificate) ?? Loss(view, view.Upgrade!.Cutover!),
             ]);
         return CreatePlan(
             view.Judged(OperationKinds.UpgradeRollback, checks) with { To = kept?.Name }, () => AddSteps(view, view.Upgrade!));

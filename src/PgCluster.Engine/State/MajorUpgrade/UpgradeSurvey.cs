@@ -11,6 +11,9 @@ internal sealed record UpgradeSurvey(
 
     public int PreparedTransactions { get; init; }
 
+    /// <summary>The names of the settings of roles and databases, except for those of extensions.</summary>
+    public IReadOnlyList<string>? StoredSettings { get; init; }
+
     /// <summary>The nominal size of the lock table.</summary>
     public long LockSlots { get; init; }
 
