@@ -26,13 +26,14 @@ public sealed class UpgradeRefusalTests
 
         var plan = (await lab.PlanAsync(lab.Request)).Plan;
 
-        TestContext.Current.TestOutputHelper!.WriteLine(plan.Refusal!.Message);
+        var refusal = plan.Refusal?.Message ?? "";
+        TestContext.Current.TestOutputHelper!.WriteLine(refusal);
         Assert.Empty(plan.Steps);
         Assert.All(
             ["vacuum_defer_cleanup_age", "force_parallel_mode", "idle", "public.grants.item", "feed in app", "query_wait_timeout is 2 s"],
-            obstacle => Assert.Contains(obstacle, plan.Refusal?.Message));
-        Assert.Contains("a role or database sets force_parallel_mode", plan.Refusal.Message);
-        Assert.DoesNotContain("postmaster.pid", plan.Refusal.Message);
+            obstacle => Assert.Contains(obstacle, refusal));
+        Assert.Contains("a role or database sets force_parallel_mode", refusal);
+        Assert.DoesNotContain("postmaster.pid", refusal);
         Assert.Equal(lab.Names, plan.Checks.Where(check => check.Objects.Contains("extension adminpack")).Select(check => check.Node));
         Assert.Contains(plan.Checks, check => check is { Name: "StandbyUpgrade", Node: "pg03", Status: CheckStatus.Warning });
 
