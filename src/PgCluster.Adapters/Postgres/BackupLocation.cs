@@ -88,7 +88,8 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
 
     /// <summary>The renames that take the old files away, pg_control first.</summary>
     /// <param name="major">The version of the old files, which the copy may not have.</param>
-    internal IEnumerable<Rename> Out(string old, int? major = null) => !Stays ? Directory.Exists(Location) ? [new Rename(Location, old)] : []
+    internal IEnumerable<Rename> Out(string old, int? major = null) =>
+        !Stays ? Directory.Exists(Location) ? [new Rename(Location, old)] : []
         : Content(Location).Where(name => IsReplaced(name) || OfVersion(major).Contains(name))
             .OrderBy(name => name != "global")
             .Select(name => new Rename(Path.Combine(Location, name), Path.Combine(old, name)));

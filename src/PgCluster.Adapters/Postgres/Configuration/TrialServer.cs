@@ -44,7 +44,8 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
         // Before it computes shared_memory_size, PostgreSQL loads the certificate, whose path may be relative to the real data directory.
         string[] tls = name == "ssl" ? [] : ["--ssl=off"];
         var result = await ProgramRunner.RunAsync(
-            _temporary.Command("postgres", ["-C", name, .. _temporary.Arguments(ConfigFile), .. tls]), Lifetime, server.Time, cancellationToken);
+            _temporary.Command("postgres", ["-C", name, .. _temporary.Arguments(ConfigFile), .. tls]),
+            Lifetime, server.Time, cancellationToken);
         return result.ExitCode == 0 ? result.Output.Trim() : throw Failure(result.Error);
     }
 
