@@ -91,7 +91,7 @@ Describe 'The target of a cmdlet' {
 
         # The given arguments, and a value for every other parameter that the cmdlet requires with them.
         function Complete-Argument($Cmdlet, [hashtable] $Given) {
-            $samples = @{ ScriptBlock = {}; IDictionary = @{ work_mem = '8MB' }; TimeSpan = 60; SwitchParameter = $true }
+            $samples = @{ ScriptBlock = {}; IDictionary = @{ work_mem = '8MB' }; TimeSpan = 60; Int32 = 18; SwitchParameter = $true }
             $set = $Cmdlet.ParameterSets.Where{ $_.Parameters.Name -contains @($Given.Keys)[0] }[0]
             foreach ($parameter in $set.Parameters.Where{ $_.IsMandatory -and -not $Given.ContainsKey($_.Name) }) {
                 $Given[$parameter.Name] = $parameter.Name -eq 'Path' ? "$fileA" : $samples[$parameter.ParameterType.Name] ?? 'pg01'

@@ -48,7 +48,7 @@ public sealed class UpgradeRefusalTests
         const string Sql = "SELECT current_setting('server_version_num')::int / 10000 || ' ' || count(*) FROM orders";
         await using var lab = await MajorLab.StartAsync(nodes: 2);
         await lab.WriteAsync("CREATE TABLE orders AS SELECT 1 AS id");
-        await lab.WriteAsync("""CREATE DATABASE "café's" ENCODING LATIN1 LOCALE 'C' TEMPLATE template0""");
+        await lab.WriteAsync("""CREATE DATABASE "old shop's" ENCODING LATIN1 LOCALE 'C' TEMPLATE template0""");
         await lab.RunAsServerAsync("cp", await lab.WriteAsync("SHOW ssl_cert_file"), $"{lab.DataOf("pg01")}/server.crt");
         await lab.WriteAsync("ALTER SYSTEM SET ssl_cert_file = 'server.crt'");
         var (postmaster, request) = (lab.Postmaster("pg01"), lab.Request with { SkipRehearsal = false });
