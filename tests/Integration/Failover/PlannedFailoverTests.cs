@@ -172,11 +172,8 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
         {
             var master = await lab.Store.GetAsync("/master", Token);
             var operation = await lab.Store.GetAsync("/operation", Token);
-
-            // After the failover of an earlier test, the leader may still record changes of the synchronous standbys and their roles.
-            var history = (await lab.Cluster.GetHistoryAsync(Token))
-                .Count(report => report.Kind is not (OperationKinds.Synchronous or OperationKinds.Role));
-            return $"{master!.ModRevision} {operation?.ModRevision} {history} "
+            var history = await lab.Store.ListAsync("/history/", Token);
+            return $"{master!.ModRevision} {operation?.ModRevision} {history.Entries.Count} "
                 + $"{string.Join(",", (await lab.Cluster.GetPoolersAsync(Token)).Select(p => p.State))}";
         }
 
