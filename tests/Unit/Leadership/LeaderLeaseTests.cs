@@ -32,6 +32,26 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _leaderLease.DisposeAsync();
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_wait_for_an_inherited_deadline_ends_when_it_is_cleared_or_after_one_lease(bool isCleared)
+    {
+        _guard.Arm(Timing.KillAfter);
+
+        var wait = _leaderLease.WaitForInheritedDeadlineAsync(Cancel);
+
+        Assert.False(wait.IsCompleted);
+        if (isCleared)
+        {
+            _guard.Disarm();
+        }
+
+        _time.Advance(isCleared ? Look : Timing.TimeToLive);
+        await wait.WaitAsync(TimeSpan.FromSeconds(20), Cancel);
+        Assert.Equal(!isCleared, _guard.IsArmed);
+    }
+
     [Fact]
     public async Task Without_a_renewal_it_ends_in_time_for_a_polite_stop_and_once()
     {

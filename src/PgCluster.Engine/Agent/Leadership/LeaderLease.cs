@@ -250,6 +250,18 @@ internal sealed partial class LeaderLease(
     }
 
     /// <summary>
+    /// Waits until a watchdog deadline that a previous agent left is over. The wait is limited, because a dead watchdog never clears it.
+    /// </summary>
+    public async Task WaitForInheritedDeadlineAsync(CancellationToken cancellationToken)
+    {
+        var began = time.GetTimestamp();
+        while (_hold is null && guard.IsArmed && time.GetElapsedTime(began) < timing.TimeToLive)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(100), time, cancellationToken);
+        }
+    }
+
+    /// <summary>
     /// Releases the lease immediately, so that another node can be elected. The server must no longer be running as a primary. If another
     /// node already holds the lease, only the local state is cleared.
     /// </summary>

@@ -221,6 +221,8 @@ internal sealed class NodeRejoin(NodeContext node)
     {
         if (plan.Method == RejoinMethod.Rewind)
         {
+            // The watchdog would kill the crash recovery that precedes the rewind, and the node would need a base backup.
+            await node.Lease.WaitForInheritedDeadlineAsync(cancellationToken);
             try
             {
                 var rewound = await node.Server.StandbySource.RewindAsync(leader, plan.KeepCopy, cancellationToken, job.Report);
