@@ -209,6 +209,8 @@ internal sealed class NodeRejoin(NodeContext node)
             await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
         }
 
+        // The watchdog would kill the new standby, or the crash recovery that precedes a rewind.
+        await node.Lease.WaitForInheritedDeadlineAsync(cancellationToken);
         var outcome = await ApplyPlanAsync(job, plan, leader, mayClone, cancellationToken);
         _pause.End();
         node.Rejoin.Reset();
@@ -221,8 +223,6 @@ internal sealed class NodeRejoin(NodeContext node)
     {
         if (plan.Method == RejoinMethod.Rewind)
         {
-            // The watchdog would kill the crash recovery that precedes the rewind, and the node would need a base backup.
-            await node.Lease.WaitForInheritedDeadlineAsync(cancellationToken);
             try
             {
                 var rewound = await node.Server.StandbySource.RewindAsync(leader, plan.KeepCopy, cancellationToken, job.Report);

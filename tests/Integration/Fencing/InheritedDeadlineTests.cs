@@ -1,0 +1,27 @@
+using PgCluster.Adapters.Guard;
+using PgCluster.Adapters.Process;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Fencing;
+
+[Trait("Run", "all")]
+public sealed class InheritedDeadlineTests
+{
+    [Fact]
+    public async Task A_server_rejoins_only_after_the_watchdog_deadline_of_its_previous_agent()
+    {
+        await using var lab = await PrivateLab.StartAsync();
+        await lab.KillAsync("agent-pg01");
+        await lab.EndPostmasterAsync("pg01", UnixSignal.Interrupt);
+        await lab.UntilReplacedAsync("pg01");
+        using var file = SoftwareWatchdogFile.Open(SoftwareWatchdogFile.PathOf(lab.DataOf("pg01"), lab.Config.Agent.HandoffDirectory));
+        (file.FreezeDeadline, file.Deadline) = (0, BootClock.NowNanoseconds + (long)(lab.Config.Leader.Ttl * 0.8).TotalNanoseconds);
+
+        await lab.StartAgentOfAsync("pg01");
+
+        await Poll.UntilAsync("the server starts", () => File.Exists(Path.Combine(lab.DataOf("pg01"), "postmaster.pid")));
+        Assert.Equal(0, file.Deadline);
+        await lab.WaitUntilLedAndSoundAsync();
+    }
+}
