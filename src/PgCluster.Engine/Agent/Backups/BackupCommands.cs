@@ -75,7 +75,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
         {
             throw new PgClusterException(e.Reason, $"the replaced data has WAL that could not be archived: {e.Message}", e)
             {
-                Remedy = "repair the repository; to give up that WAL instead, delete the directories named before-restore-ID",
+                Remedy = $"{e.Remedy ?? "repair the repository"}; to give up that WAL, delete the directories named before-restore-ID",
             };
         }
 

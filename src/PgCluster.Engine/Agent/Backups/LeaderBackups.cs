@@ -67,6 +67,9 @@ internal sealed partial class LeaderBackups(NodeContext node)
             if (isUpgrade || (survey.HasNewRepository && StanzaRule.IsOwn(survey.SystemIdentifier, node.Cluster))
                 || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
             {
+                // After the change, the stanza refuses the WAL of the version that a restore has replaced.
+                await (isUpgrade ? node.Work.Recovery.ArchiveReplacedAsync(cancellationToken) : Task.CompletedTask)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 await node.Backups.Repository.CreateStanzaAsync(isUpgrade, cancellationToken);
                 survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
             }

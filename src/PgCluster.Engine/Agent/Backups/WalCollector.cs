@@ -78,6 +78,15 @@ internal sealed partial class WalCollector(NodeContext node)
         {
             await node.Backups.Wal.ArchiveAsync(source.Directory, name, cancellationToken);
         }
+
+        if (wal.OfFormerSystems.FirstOrDefault() is { } stranded)
+        {
+            throw new PgClusterException(
+                Reason.BackupFailed, $"{stranded.Source.Directory}/{stranded.Name} is of a major version that the stanza no longer accepts")
+            {
+                Remedy = "keep that directory for as long as you may need its commits, because restores read it",
+            };
+        }
     }
 
     private IBackupAgent AgentOf(string name) =>

@@ -32,6 +32,9 @@ internal sealed class UnarchivedWal(BackupCatalog archive, IEnumerable<WalSource
         where archive.Backups.Any(backup => backup.Timeline <= timeline) && archive.Histories.All(known => known.Timeline != timeline)
         select (Source: source, History: source.Span.History.UpTo(timeline)!)).DistinctBy(one => one.History.Timeline);
 
+    /// <summary>The segments that cannot be archived, because a stanza accepts only the WAL of its newest system.</summary>
+    public IEnumerable<UnarchivedSegment> OfFormerSystems => archive.Former.SelectMany(former => Of(former.SystemIdentifier).Segments);
+
     /// <summary>The same for another system of the stanza.</summary>
     public UnarchivedWal Of(string? system) => new(archive.Systems.First(one => one.SystemIdentifier == system), all);
 
