@@ -7,7 +7,11 @@ namespace PgCluster.Engine.Agent;
 /// <param name="Generation">The <see cref="RecordAge.Generation"/> at which <paramref name="State"/> was read.</param>
 /// <param name="LeaderReport">The leader's report; null if this node is the leader, or there is no leader or no report.</param>
 /// <param name="WaitsFor">See <see cref="NodeContext.WaitsFor"/>.</param>
-internal sealed record StoreReading(ClusterState State, int Generation, NodeReport? LeaderReport, string? WaitsFor);
+internal sealed record StoreReading(ClusterState State, int Generation, NodeReport? LeaderReport, string? WaitsFor)
+{
+    /// <summary>True if a major upgrade has left the cluster without a leader, and the agent that is to take the lease runs.</summary>
+    public bool HasUpgradeAgent { get; init; }
+}
 
 /// <summary>Reads a round's input from etcd.</summary>
 internal static class SituationReader
@@ -27,6 +31,10 @@ internal static class SituationReader
             : (node.Cluster ?? state.Cluster) is null && state[StoreKeys.LastLeader] is null
             ? FirstStartRule.WhyWait(node.Config, await node.Store.GetReportsAsync(cancellationToken))
             : null;
-        return new(state, generation, report, waitsFor);
+        return new(state, generation, report, waitsFor)
+        {
+            HasUpgradeAgent = state is { Leader: null, Upgrade: { Hold: null, IsSettled: false } upgrade }
+                && upgrade.Term == state.LastLeader?.Term && await node.ReportOfAsync(upgrade.Node, cancellationToken) is not null,
+        };
     }
 }

@@ -78,6 +78,8 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             StoppedByAgent = node.Intent.StoppedByAgent,
             Stranded = IsStranded(status, state),
             ElectionIsOverdue = node.ElectionIsOverdue,
+            AwaitsUpgradeNode = reading.HasUpgradeAgent
+                && node.Time.GetElapsedTime(node.LeaderlessSince) < UpgradeRule.LeaderGracePeriod(node.Config),
             Unfit = unfit,
             Promised = node.Promises.IsPromised,
             Mode = node.Config.Failover.Mode,

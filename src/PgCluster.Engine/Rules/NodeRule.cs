@@ -195,6 +195,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True when there has been no leader for long enough that another node could have been elected.</summary>
     public bool ElectionIsOverdue { get; init; }
 
+    /// <summary>True during <see cref="UpgradeRule.LeaderGracePeriod"/>.</summary>
+    public bool AwaitsUpgradeNode { get; init; }
+
     /// <summary>failover.mode.</summary>
     public FailoverMode Mode { get; init; } = FailoverMode.Automatic;
 

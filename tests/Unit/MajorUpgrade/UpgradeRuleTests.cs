@@ -50,6 +50,18 @@ public sealed class UpgradeRuleTests
         Assert.Equal(NodeAction.StopOtherVersion, NodeRule.Decide(s with { Server = s.Server with { PostmasterPid = 5 } }));
     }
 
+    [Theory]
+    [InlineData(false, false, "None")]
+    [InlineData(true, true, "None")]
+    [InlineData(true, false, "Elect")]
+    public void A_standby_waits_longer_for_a_primary_whose_agent_runs(bool isOverdue, bool awaitsNode, string expected)
+    {
+        var s = Stopped("pg02", UpgradePhases.Begun, null, "old") with { ElectionIsOverdue = isOverdue, AwaitsUpgradeNode = awaitsNode };
+        var running = s.Server with { State = NodeState.NotStreaming, PostmasterPid = 5 };
+
+        Assert.Equal(expected, NodeRule.Decide(s with { Server = running, StoppedByAgent = false }).ToString());
+    }
+
     [Fact]
     public void The_rollback_node_stays_down_if_etcd_has_forgotten_the_cutover()
     {

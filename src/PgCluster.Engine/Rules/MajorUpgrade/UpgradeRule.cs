@@ -1,3 +1,4 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
@@ -17,6 +18,12 @@ internal static class UpgradeRule
     /// <summary>Null when no upgrade concerns this server, so that the other rules decide.</summary>
     public static NodeAction? Decide(NodeSituation s) =>
         s.Upgrade is { Hold: not null } ? DuringHold(s) : ForFiles(s) ?? ForReplacedData(s) ?? WithoutLeader(s);
+
+    /// <summary>
+    /// How long the standbys wait for a running agent that exchanges its directories. A failover would empty the unlogged tables, and lose
+    /// the logical slots. The period must end before the pause of a dead client expires.
+    /// </summary>
+    public static TimeSpan LeaderGracePeriod(ClusterConfig config) => config.Failover.PauseExpiry * 0.4;
 
     public static bool IsHeld(NodeSituation s) => s.Upgrade?.Hold is { } hold && hold == s.LockRevision;
 
@@ -80,7 +87,7 @@ internal static class UpgradeRule
         if (CommitQuorum.IsStandby(s.Server))
         {
             return s.Self == upgrade.Node && s.Self == upgrade.RollbackNode && !s.Promised ? NodeAction.Elect
-                : s.ElectionIsOverdue ? null : NodeAction.None;
+                : s.ElectionIsOverdue && !s.AwaitsUpgradeNode ? null : NodeAction.None;
         }
 
         return s.Self != upgrade.Node || s.Server is not { Role: NodeRole.Primary, State: NodeState.Stopped } ? null
