@@ -10,7 +10,7 @@ static class TestAreas
     public static readonly string[] OnHosts =
     [
         "Install", "Hosts", "ExistingHosts", "Ageing", "HostUpgrade", "Disasters", "InterruptedHosts", "InterruptedUpdates", "Privileges",
-        "HostMajorUpgrade",
+        "HostMajorUpgrade", "AdoptedMajorUpgrade",
     ];
 
     static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades"];
@@ -120,6 +120,7 @@ static class TestAreas
         ["ExistingHosts"] = ("ExistingHosts", false),
         ["Help"] = ("Module", true),
         ["HostMajorUpgrade"] = ("HostMajorUpgrade", false),
+        ["AdoptedMajorUpgrade"] = ("AdoptedMajorUpgrade", false),
         ["Hosts"] = ("Hosts", false),
         ["HostUpgrade"] = ("HostUpgrade", false),
         ["Install"] = ("Install", true),

@@ -52,6 +52,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("ageing", "Ageing"),
         new("host-upgrade", "HostUpgrade"),
         new("host-major-upgrade", "HostMajorUpgrade"),
+        new("adopted-major-upgrade", "AdoptedMajorUpgrade"),
         new("disasters", "Disasters"),
         new("interrupted-hosts", "InterruptedHosts"),
         new("interrupted-updates", "InterruptedUpdates"),

@@ -1,0 +1,21 @@
+# For the Pester files of the scenarios that use Versions.ps1.
+
+. "$PSScriptRoot/Bed.ps1"
+
+function Invoke-VersionScenario([string] $Name) {
+    $output = bash "$PSScriptRoot/next-version.sh" 2>&1
+    if ($LASTEXITCODE) { throw ($output | Select-Object -Last 30 | Out-String) }
+    $env:BED_RELEASE = 'trixie'
+    try { Invoke-Scenario $Name }
+    finally { $env:BED_RELEASE = $null }
+}
+
+function Assert-Aftermath($Seen) {
+    Assert-Task $Seen.Purge
+    Assert-Task $Seen.Reboot
+    $Seen.Packages | Should -Be (@(1..3 | ForEach-Object { "pg0${_}: postgresql-18 postgresql-18-cron" }) + 'pg04: postgresql-18')
+    $Seen.Versions | Should -Be 'pg01: 18', 'pg02: 18', 'pg03: 18', 'pg04: 18'
+    $Seen.Rows | Should -Be 100
+    $Seen.Drift | Should -BeNullOrEmpty
+    $Seen.Problems -match ' Failed: |PurgeKeepsData|NoSecondStarter' | Should -BeNullOrEmpty
+}
