@@ -394,8 +394,8 @@ Describe 'A failover' -Tag Cluster {
             $json = Invoke-Pwsh -NoProfile -NonInteractive -File $wrapper -ConfigFile $playground.ConfigFile 2>&1 | Out-String
             $LASTEXITCODE | Should -Be 0 -Because $json
             ($json | ConvertFrom-Json).Outcome | Should -Be 'Succeeded'
-            Invoke-Pwsh -NoProfile -NonInteractive -File $wrapper -ConfigFile $playground.ConfigFile -Target nobody > $null 2>&1
-            $LASTEXITCODE | Should -Be 2
+            $refusal = Invoke-Pwsh -NoProfile -NonInteractive -File $wrapper -ConfigFile $playground.ConfigFile -Target nobody 2>&1 | Out-String
+            $LASTEXITCODE | Should -Be 2 -Because $refusal
         }
         finally {
             $env:PSModulePath = $before

@@ -167,13 +167,15 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     [Fact]
     public async Task A_rehearsal_changes_nothing()
     {
+        // After the failover of an earlier test, the leader still records the return of the synchronous standbys.
         await lab.WaitUntilSoundAsync();
+        await lab.UntilAllSynchronousAsync();
         async Task<string> SeenAsync()
         {
             var master = await lab.Store.GetAsync("/master", Token);
             var operation = await lab.Store.GetAsync("/operation", Token);
-            var history = await lab.Store.ListAsync("/history/", Token);
-            return $"{master!.ModRevision} {operation?.ModRevision} {history.Entries.Count} "
+            var history = await lab.Cluster.GetHistoryAsync(Token);
+            return $"{master!.ModRevision} {operation?.ModRevision} {string.Join(",", history.Select(report => report.Kind))} "
                 + $"{string.Join(",", (await lab.Cluster.GetPoolersAsync(Token)).Select(p => p.State))}";
         }
 
