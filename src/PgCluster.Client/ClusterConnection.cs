@@ -191,9 +191,14 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
     /// <param name="actor">user@host of who asks.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
-    public async Task<NodeSuspension?> ResumeNodeAsync(string node, string actor, CancellationToken cancellationToken) =>
-        await NodeSuspensions.ResumeAsync(
-            _store, (await _sites.NowAsync(cancellationToken)).Config, Named(node), actor, _time, cancellationToken);
+    public async Task<NodeSuspension?> ResumeNodeAsync(string node, string actor, CancellationToken cancellationToken)
+    {
+        var config = (await _sites.NowAsync(cancellationToken)).Config;
+        var state = await ClusterState.ReadAsync(_store, config, cancellationToken);
+        return UpgradeCheckup.Protect(state.Upgrade, [Named(node)]).FirstOrDefault() is { } kept
+            ? throw new PgClusterException(kept.Reason, kept.Evidence) { Target = node, Remedy = kept.Remedy }
+            : await NodeSuspensions.ResumeAsync(_store, config, Named(node), actor, _time, cancellationToken);
+    }
 
     /// <summary>The suspension that holds and that another one, or its end, would take the place of; null when none does.</summary>
     /// <param name="actor">user@host of who asks.</param>
@@ -306,7 +311,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
 
         var view = await new ReadinessWait(LookAsync, _time)
             .RunAsync(names, condition, timeout, looked ?? (static _ => { }), cancellationToken);
-        return Shown(view.Nodes.Where(n => names?.Contains(n.Name) ?? true), _sites.Last);
+        return Shown(view.Nodes.IntersectBy(ReadinessWait.Chosen(view, names), n => n.Name), _sites.Last);
 
         async Task<ReadinessSnapshot> LookAsync(CancellationToken token)
         {

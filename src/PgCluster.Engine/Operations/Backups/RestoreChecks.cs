@@ -73,6 +73,13 @@ internal static class RestoreChecks
 
     public static bool IsStopped(NodeObservation node) => node is { Node.Suspended: not null, Postgres.PostmasterPid: 0 };
 
+    /// <summary>The nodes that get a base backup as soon as this primary has replaced the cluster's data.</summary>
+    public static string[] StandbysOf(ClusterView view, string primary) =>
+    [
+        .. view.Nodes.Where(node => node.Answers && !IsStopped(node)).Select(node => node.Name)
+            .Where(name => name != primary && view.Upgrade?.KeepsOldVersionOn(name) != true),
+    ];
+
     public static bool CanLead(NodeObservation node) => node is { CannotLead: null, Node: { NoFailover: false, Suspended: null } };
 
     public static PreflightCheck OfSchedule(ScheduledOperation scheduled) => new(

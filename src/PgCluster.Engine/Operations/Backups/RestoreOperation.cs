@@ -84,7 +84,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             return;
         }
 
-        string[] standbys = [.. view.Nodes.Where(n => n.Answers && n.Name != node && !RestoreChecks.IsStopped(n)).Select(n => n.Name)];
+        var standbys = RestoreChecks.StandbysOf(view, node);
         var copies = new StandbyCopies(Cluster, Plan.Id, order.IsInPlace ? [] : standbys);
         Step("prepare", "copy the side server to the standbys that have the space, while the cluster still runs", copies.Nodes,
             UnlimitedTimeout, ct => copies.TakeAsync(Server!, Progress, ct), ("remove the copies", _ => copies.DiscardAsync()));

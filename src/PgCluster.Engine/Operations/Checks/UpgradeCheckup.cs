@@ -33,10 +33,10 @@ internal static class UpgradeCheckup
             ? check with { Status = CheckStatus.Warning, Remedy = Completion, CausedBy = "UpgradeCompleted" }
             : check;
 
-    /// <summary>Refuses an operation that would start or replace the data of the rollback node.</summary>
-    public static IEnumerable<PreflightCheck> Protect(ClusterView view, IEnumerable<string> nodes) =>
-        nodes.Where(node => view.Upgrade?.KeepsOldVersionOn(node) == true).Select(node => new PreflightCheck(
-            "UpgradeCompleted", CheckStatus.Failed, $"{node} keeps PostgreSQL {view.Upgrade!.From} for a rollback of the major upgrade",
+    /// <summary>Refuses an operation that would start or remove the rollback node, or replace its data.</summary>
+    public static IEnumerable<PreflightCheck> Protect(UpgradeRecord? upgrade, IEnumerable<string> nodes) =>
+        nodes.Where(node => upgrade?.KeepsOldVersionOn(node) == true).Select(node => new PreflightCheck(
+            "UpgradeCompleted", CheckStatus.Failed, $"{node} keeps PostgreSQL {upgrade!.From} for a rollback of the major upgrade",
             "run Complete-PgClusterUpgrade, which starts it with the new version", Reason.NodeNeeded));
 
     private static string Cost(ClusterView view, UpgradeRecord upgrade) =>

@@ -124,10 +124,13 @@ internal static class NodeSuspensionChecks
             $"commits need {needed} synchronous standby{(needed == 1 ? "" : "s")} (synchronous.mode is "
                 + $"{config.Synchronous.Mode.ToString().ToLowerInvariant()}); without {node.Name}, "
                 + $"{(left.Length == 0 ? "none is" : $"{string.Join(", ", left)} {(left.Length == 1 ? "is" : "are")}")} left");
+        var remedy = view.Nodes.Any(n => view.Upgrade?.KeepsOldVersionOn(n.Name) == true)
+            ? "run Complete-PgClusterUpgrade"
+            : "restore another standby";
         return left.Length >= needed
             ? new("PolicyHolds", CheckStatus.Passed, evidence)
             : new("PolicyHolds", request.Force || IsRelaxed(request, config) ? CheckStatus.Warning : CheckStatus.Failed, evidence,
-                "restore another standby first, or use -Force to " + (config.Synchronous.Mode == SynchronousMode.Protection
+                $"{remedy} first, or use -Force to " + (config.Synchronous.Mode == SynchronousMode.Protection
                     ? "accept that commits wait while too few standbys are running"
                     : "continue with fewer synchronous standbys"),
                 Reason.NodeNeeded);

@@ -86,7 +86,7 @@ internal static class RepairChecks
         CommonChecks.Quorum(view),
         CommonChecks.LockFree(view),
         CommonChecks.NodeKnown(view, request.Node),
-        .. UpgradeCheckup.Protect(view, [request.Node]),
+        .. UpgradeCheckup.Protect(view.Upgrade, [request.Node]),
         Leader(view, request.Node),
         .. Agent(view, request.Node),
         .. view.Manager.CheckRepair(view, request.Node),

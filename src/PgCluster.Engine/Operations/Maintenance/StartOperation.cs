@@ -38,7 +38,7 @@ internal sealed class StartOperation(ClusterScope cluster, StartRequest request)
         PreflightCheck[] checks =
         [
             CommonChecks.Quorum(view), .. request.Nodes.Select(name => CommonChecks.NodeKnown(view, name)), .. down.Select(AgentCheck),
-            .. UpgradeCheckup.Protect(view, request.Nodes),
+            .. UpgradeCheckup.Protect(view.Upgrade, request.Nodes),
             .. down.TrueForAll(n => Remedies.NeedsPrimary(view, n)) ? down.Select(n => LacksPrimary(view, n)) : [],
             .. empty.Count > 0 && await Suspension.ReadAsync(Store, cancellationToken) is not null ? empty.Select(LacksData) : [],
         ];

@@ -21,7 +21,7 @@ internal sealed class UpgradeCompletionOperation(ClusterScope cluster, string wh
 
         string[] joining =
             [.. view.Nodes.Where(n => n.Name == upgrade.RollbackNode && n.Answers && view.Primary is not null).Select(n => n.Name)];
-        return CreatePlan(plan with { Node = upgrade.RollbackNode }, () =>
+        return CreatePlan(plan, () =>
         {
             LockStep();
             Step("complete", $"record in etcd that the agents remove the files of PostgreSQL {upgrade.From}", null, Options.UndoTimeout,

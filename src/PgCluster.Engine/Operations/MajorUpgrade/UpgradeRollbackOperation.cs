@@ -53,7 +53,7 @@ internal sealed class UpgradeRollbackOperation(
     private void AddSteps(ClusterView view, UpgradeRecord upgrade)
     {
         var (waits, backsUp) = (new UpgradeWaits(Cluster), TakesBackups(view));
-        string[] others = [.. view.Nodes.Where(n => n.Answers && n.Name != Plan.To && !RestoreChecks.IsStopped(n)).Select(n => n.Name)];
+        var others = RestoreChecks.StandbysOf(view, upgrade.RollbackNode!);
         LockStep();
         PauseAndHoldSteps(view, null, state => state.Upgrade is { Phase: UpgradePhases.Upgraded } now && now.Id == upgrade.Id
             ? now

@@ -40,7 +40,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
 
         var (survey, primary) = (await SettingsSurvey.ReadAsync(Cluster, cancellationToken), view.Primary!.Name);
         var proposal = survey.Servers.ContainsKey(primary) ? SettingsProposal.Of(request, survey, Config, primary) : null;
-        PreflightCheck[] nodes = [.. basics, .. SettingsChecks.Nodes(survey, proposal is { Imports: true }, primary)];
+        PreflightCheck[] nodes = [.. basics, .. SettingsChecks.Nodes(survey, proposal is { Imports: true }, primary, view.Upgrade)];
         if (proposal is null || !Checkup.IsSound(nodes))
         {
             return Refuse(nodes);
