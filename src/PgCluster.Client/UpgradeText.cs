@@ -28,6 +28,11 @@ internal static class UpgradeText
             {
                 yield return $"These extensions can be updated with ALTER EXTENSION: {string.Join(", ", upgrade.Extensions)}.";
             }
+
+            foreach (var table in upgrade.UnanalyzedTables)
+            {
+                yield return $"Could not analyze {table}. Autovacuum cannot analyze it either until you correct that.";
+            }
         }
     }
 }

@@ -38,6 +38,9 @@ public sealed record MajorUpgrade(int From, int To, double ExpectedPauseSeconds)
     public IReadOnlyList<ExtensionUpdate> Extensions { get; init => field = ValueList.Of(value ?? []); } =
         ValueList.Empty<ExtensionUpdate>();
 
+    /// <summary>The first ten tables whose ANALYZE fails with the new version, each with its database and the error.</summary>
+    public IReadOnlyList<string> UnanalyzedTables { get; init => field = ValueList.Of(value ?? []); } = ValueList.Empty<string>();
+
     /// <inheritdoc/>
     public override string ToString() => $"PostgreSQL {From} to {To}";
 }

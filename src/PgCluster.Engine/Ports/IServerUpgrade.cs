@@ -40,7 +40,8 @@ internal interface IServerUpgrade
 
     /// <summary>Collects the planner's statistics in every database.</summary>
     /// <param name="isCoarse">True for the smallest sample, whose duration does not depend on the size of the tables.</param>
-    Task AnalyzeAsync(bool isCoarse, CancellationToken cancellationToken);
+    /// <returns>The tables whose ANALYZE failed, each with its database and the error.</returns>
+    Task<IReadOnlyList<string>> AnalyzeAsync(bool isCoarse, CancellationToken cancellationToken);
 }
 
 /// <summary>Tests another major version, without changing the server.</summary>

@@ -124,7 +124,11 @@ internal sealed class UpgradePort(ServerAccess access) : IServerUpgrade
         (Disk.UpgradeFiles, Disk.OtherVersion) = files == Files ? (null, null) : (Files, Disk.OtherVersion);
     }
 
-    public Task AnalyzeAsync(bool isCoarse, CancellationToken cancellationToken) => access.ConnectAsync(cancellationToken);
+    public async Task<IReadOnlyList<string>> AnalyzeAsync(bool isCoarse, CancellationToken cancellationToken)
+    {
+        await access.ConnectAsync(cancellationToken);
+        return [];
+    }
 
     private async Task WriteAsync(UpgradeFiles files)
     {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.State;
@@ -9,7 +10,7 @@ namespace PgCluster.Adapters.Postgres;
 /// Tests a revision with this node's own programs, libraries and files. Only a start and a login find every mistake: a missing library in
 /// session_preload_libraries, for example, lets the server start and then refuses every session.
 /// </summary>
-internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings settings, ManagedFiles files)
+internal sealed partial class ConfigurationTrial(ServerInstance server, ServerSettings settings, ManagedFiles files)
 {
     private const string AccessErrorSql =
         "SELECT min(line_number || ' ' || coalesce(error, 'invalid rule')) FROM pg_hba_file_rules WHERE type IS NULL";
@@ -51,13 +52,20 @@ internal sealed class ConfigurationTrial(ServerInstance server, ServerSettings s
         }
         catch (Exception e) when (e is TrialServerException or PostgresException)
         {
-            return new(e is PostgresException login ? $"a login fails: {login.MessageText}" : e.Message);
+            return new(e is PostgresException login ? $"a login fails: {login.MessageText}" : WithoutManagedLines(e.Message));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or NpgsqlException or TimeoutException)
         {
             throw server.Unavailable("could not run a temporary server to test the settings", e);
         }
     }
+
+    /// <summary>The trial appends the managed settings to its copy of postgresql.conf, so the real file has no such lines.</summary>
+    private string WithoutManagedLines(string error) => ParameterInFile().Replace(error, match =>
+        files.Values.ContainsKey(match.Groups[1].Value) ? $"parameter \"{match.Groups[1]}\" in the managed settings" : match.Value);
+
+    [GeneratedRegex("parameter \"([^\"]+)\" in file \"[^\"]+\" line [0-9]+")]
+    private static partial Regex ParameterInFile();
 
     private async Task<SettingsTrial> InspectAsync(TrialServer scratch, NpgsqlConnection connection, CancellationToken cancellationToken)
     {

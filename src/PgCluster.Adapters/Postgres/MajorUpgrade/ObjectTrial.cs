@@ -70,12 +70,12 @@ internal sealed class ObjectTrial(ServerInstance next, NpgsqlConnection session,
 
     private async Task CheckSettingsAsync()
     {
-        foreach (var name in next.RoleOnDisk() == NodeRole.Primary ? survey.StoredSettings ?? [] : [])
+        foreach (var (name, owners) in next.RoleOnDisk() == NodeRole.Primary ? survey.StoredSettings?.AsEnumerable() ?? [] : [])
         {
             if (await AskAsync($"SELECT current_setting({Literal(name)}, true)") is null)
             {
-                _checks.Add(new("NewSettings", CheckStatus.Failed, $"a role or database sets {name}, which {Subject} does not have",
-                    "find it in pg_db_role_setting, and reset it with ALTER ROLE or ALTER DATABASE"));
+                _checks.Add(new("NewSettings", CheckStatus.Failed, $"{name} is set for {owners}, but {Subject} lacks that setting",
+                    "reset it with ALTER ROLE or ALTER DATABASE"));
             }
         }
     }

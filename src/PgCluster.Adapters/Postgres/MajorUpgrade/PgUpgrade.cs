@@ -97,7 +97,9 @@ internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, Upgr
         ]);
         var environment = new Dictionary<string, string?>(command.Environment)
         {
-            [Mark] = newData, ["PGOPTIONS"] = $"{OwnSession.Options} -c idle_session_timeout=0", ["PGHOST"] = null, ["PGHOSTADDR"] = null,
+            // Compiling the catalog queries of pg_dump takes longer than running them.
+            ["PGOPTIONS"] = $"{OwnSession.Options} -c idle_session_timeout=0 -c jit=off",
+            [Mark] = newData, ["PGHOST"] = null, ["PGHOSTADDR"] = null,
             ["PGPASSWORD"] = survey.Superuser != server.Options.User ? null : server.Options.Password ?? PasswordFile.Lookup(
                 server.Options.PassFile, server.Options.Host, server.Options.Port, server.Options.Database, survey.Superuser),
         };
@@ -144,6 +146,7 @@ internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, Upgr
             });
         var text = string.Join(
             ' ', said.Take(QuotedLines).Concat(details.Distinct().Take(QuotedLines)).SelectMany(line => line.Split(' ', Lines)));
-        return text.Length > 0 ? text : Invariant($"exit code {result.ExitCode}");
+        return text.Length == 0 ? Invariant($"exit code {result.ExitCode}")
+            : text.Replace("in the file:", "as follows:", StringComparison.Ordinal);
     }
 }

@@ -16,6 +16,11 @@ internal sealed partial class PlannerStatistics(ServerInstance server, Func<stri
         WHERE relpersistence <> 't' AND NOT relispartition AND (relkind = 'p' OR relkind IN ('r', 'm') AND pg_relation_size(oid) > 0)
         """;
 
+    private readonly ConcurrentQueue<string> _skipped = new();
+
+    /// <summary>The tables whose ANALYZE failed, each with its database and the error.</summary>
+    internal IEnumerable<string> Skipped => _skipped;
+
     internal async Task CollectAsync(bool isCoarse, CancellationToken cancellationToken)
     {
         var sessions = Math.Clamp(isCoarse ? Environment.ProcessorCount : Environment.ProcessorCount / 2, 1, 8);
@@ -63,6 +68,7 @@ internal sealed partial class PlannerStatistics(ServerInstance server, Func<stri
         catch (PostgresException e) when (session.State == System.Data.ConnectionState.Open)
         {
             LogSkipped(server.Logger, table, session.Database, e.MessageText);
+            _skipped.Enqueue($"{table} in {session.Database} ({e.MessageText})");
         }
     }
 

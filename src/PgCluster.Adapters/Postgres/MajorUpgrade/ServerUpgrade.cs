@@ -110,9 +110,12 @@ internal sealed class ServerUpgrade(ServerInstance server, ServerSql db, Upgrade
             }
         }, cancellationToken);
 
-    public Task AnalyzeAsync(bool isCoarse, CancellationToken cancellationToken) => server.TryAsync(
-        "could not collect the planner's statistics",
-        () => new PlannerStatistics(server, name => server.Options with { Database = name }).CollectAsync(isCoarse, cancellationToken));
+    public async Task<IReadOnlyList<string>> AnalyzeAsync(bool isCoarse, CancellationToken cancellationToken)
+    {
+        var statistics = new PlannerStatistics(server, name => server.Options with { Database = name });
+        await server.TryAsync("could not collect the planner's statistics", () => statistics.CollectAsync(isCoarse, cancellationToken));
+        return [.. statistics.Skipped];
+    }
 
     private async Task RunPgUpgradeAsync(CancellationToken cancellationToken)
     {

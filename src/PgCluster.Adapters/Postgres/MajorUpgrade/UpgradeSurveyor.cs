@@ -25,8 +25,15 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
                 SELECT json_agg(json_build_object('name', datname) ORDER BY datname) FROM pg_database WHERE datname <> 'template0'),
             'slots', (SELECT coalesce(json_agg(s), '[]') FROM ({SlotsSql}) s),
             'stored_settings', (
-                SELECT json_agg(DISTINCT name) FROM pg_db_role_setting, unnest(setconfig) AS item, split_part(item, '=', 1) AS name
-                WHERE name NOT LIKE '%.%'),
+                SELECT json_object_agg(name, owners) FROM (
+                    SELECT name, string_agg(
+                        coalesce('role ' || nullif(setrole, 0)::regrole, 'all roles') || coalesce(' in database ' || datname, ''), ', ')
+                    FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase,
+                        unnest(setconfig) AS item, split_part(item, '=', 1) AS name
+                    WHERE name NOT LIKE '%.%' GROUP BY name) AS stored (name, owners)),
+            'converted_names', (
+                SELECT json_agg(d.datname) FROM pg_database d JOIN pg_database t ON t.datname = 'template1' AND t.encoding <> d.encoding
+                WHERE d.datname ~ '[^[:ascii:]]' AND pg_char_to_encoding('SQL_ASCII') NOT IN (d.encoding, t.encoding)),
             'lock_slots', current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int,
             'archives', current_setting('archive_mode') <> 'off' AND archiver <> '',
             'has_unversioned_archive', current_setting('archive_mode') <> 'off' AND archiver !~ '^$|PG_VERSION|{PgBackRest.OwnCommandMark}',

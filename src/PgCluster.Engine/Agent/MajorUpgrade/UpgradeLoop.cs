@@ -10,6 +10,9 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class UpgradeLoop(NodeContext node)
 {
+    // Every agent reads the record in each round. The log names all tables.
+    private const int RecordedTables = 10;
+
     private static readonly TimeSpan StatisticsRetry = TimeSpan.FromMinutes(1);
 
     private long? _failedAt;
@@ -53,12 +56,12 @@ internal sealed class UpgradeLoop(NodeContext node)
         }
 
         await ResumePoolersAsync(upgrade, cancellationToken);
-        var error = upgrade.RunsNewVersion ? await AnalyzeAsync(cancellationToken) : null;
+        var (skipped, error) = upgrade.RunsNewVersion ? await AnalyzeAsync(cancellationToken) : default;
         _failedAt = error is null ? null : node.Time.GetTimestamp();
         if (await node.ReadStateAsync(cancellationToken) is { Upgrade: { Hold: null } now } state
             && (now.Id, now.Term) == (upgrade.Id, upgrade.Term))
         {
-            await new UpgradeTransactions(node.Store, state).SettleAsync(error, cancellationToken);
+            await new UpgradeTransactions(node.Store, state).SettleAsync(skipped, error, cancellationToken);
         }
     }
 
@@ -71,18 +74,17 @@ internal sealed class UpgradeLoop(NodeContext node)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>Returns the error; null for none.</summary>
-    private async Task<string?> AnalyzeAsync(CancellationToken cancellationToken)
+    private async Task<(string[]? Skipped, string? Error)> AnalyzeAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await node.Server.Upgrade.AnalyzeAsync(isCoarse: false, cancellationToken);
-            return null;
+            var skipped = await node.Server.Upgrade.AnalyzeAsync(isCoarse: false, cancellationToken);
+            return ([.. skipped.Take(RecordedTables).Select(NodeContext.InOneLine)], null);
         }
         catch (PgClusterException e)
         {
             node.LogFailure(e);
-            return NodeContext.InOneLine(e.Message);
+            return (null, NodeContext.InOneLine(e.Message));
         }
     }
 }

@@ -16,6 +16,12 @@ internal static class UpgradeChecks
     public static IEnumerable<PreflightCheck> NotSuspended(ClusterState state) => !state.IsSuspended ? []
         : [new("NotSuspended", CheckStatus.Failed, "the cluster is in maintenance mode", "run Resume-PgCluster first")];
 
+    public static PreflightCheck OfSchedule(ScheduledOperation scheduled) => new(
+        "UpgradeSchedule", CheckStatus.Warning,
+        $"a {scheduled.Kind} is scheduled for {Rules.RestorableRanges.Text(scheduled.At)}, and cannot run during the upgrade or use the "
+            + "rollback node",
+        "cancel it, or complete the upgrade before that time");
+
     /// <summary>The checks that are repeated under the cluster lock.</summary>
     public static IEnumerable<PreflightCheck> OfCluster(ClusterView view, ClusterState state, UpgradeLayout layout, ClusterConfig config) =>
     [

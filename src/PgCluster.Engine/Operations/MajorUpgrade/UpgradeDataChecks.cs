@@ -20,6 +20,9 @@ internal static class UpgradeDataChecks
             .. About(survey.SuperuserCanLogIn ? [] : [survey.Superuser],
                 new("DatabasesReadable", CheckStatus.Failed, "pg_upgrade cannot log in as the role that initdb created",
                     "give that role LOGIN for the upgrade")),
+            .. About(survey.ConvertedNames ?? [],
+                new("DatabasesReadable", CheckStatus.Failed, "pg_upgrade cannot restore these non-ASCII names in their databases' encoding",
+                    "give those databases ASCII names for the upgrade")),
             .. survey.PreparedTransactions == 0 ? Array.Empty<PreflightCheck>() :
                 [new("PreparedTransactions", CheckStatus.Failed, $"pg_prepared_xacts lists {survey.PreparedTransactions} transactions",
                     "commit them or roll them back, and stop the applications that prepare transactions")],

@@ -84,7 +84,12 @@ internal sealed class UpgradeOperation(ClusterScope cluster, MajorUpgradeRequest
         ResumeSteps();
         Step("stream", "wait until the standbys stream", _layout.Starting, UnlimitedTimeout,
             IfUpgraded(ct => waits.ForNodesAsync(_layout.Starting, ct)));
-        Step("analyze", "wait until the leader has collected the statistics", null, UnlimitedTimeout, IfUpgraded(waits.ForStatisticsAsync));
+        Step("analyze", "wait until the leader has collected the statistics", null, UnlimitedTimeout, IfUpgraded(async ct =>
+        {
+            await waits.ForStatisticsAsync(ct);
+            Details = Details with { UnanalyzedTables = (await ReadStateAsync(ct)).Upgrade?.UnanalyzedTables ?? [] };
+            return string.Join("; ", Details.UnanalyzedTables.Select(table => $"could not analyze {table}"));
+        }));
         Step("backup", "wait until the leader has upgraded the stanza and taken a full backup", backsUp ? null : [], UnlimitedTimeout,
             IfUpgraded(ct => waits.ForBackupAsync(Plan.Id, ct)));
     }

@@ -39,6 +39,7 @@ internal sealed class UpgradePlanner(ClusterScope cluster)
         PreflightCheck[] ofCutover =
         [
             CommonChecks.LockFree(view), .. UpgradeChecks.OfCluster(view, state, layout, cluster.Config),
+            .. (await Schedule.ReadAsync(cluster.Store, cancellationToken)).Select(one => UpgradeChecks.OfSchedule(one.Operation)),
             .. survey is null ? [] : UpgradeDataChecks.Run(survey, from, primary.Postgres!.Timeline)
                 .Append(assessment.Forecast.Check(details.ExpectedPauseSeconds, request.SkipRehearsal)),
         ];

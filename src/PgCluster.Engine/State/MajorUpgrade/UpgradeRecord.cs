@@ -48,6 +48,9 @@ internal sealed record UpgradeRecord(string Id, string Phase, int From, int To, 
     /// <summary>Why the statistics could not be collected; null otherwise.</summary>
     public string? StatisticsError { get; init; }
 
+    /// <inheritdoc cref="MajorUpgrade.UnanalyzedTables"/>
+    public IReadOnlyList<string>? UnanalyzedTables { get; init; }
+
     [JsonIgnore]
     public bool RunsNewVersion => Phase is UpgradePhases.Upgraded or UpgradePhases.Completed;
 

@@ -11,8 +11,11 @@ internal sealed record UpgradeSurvey(
 
     public int PreparedTransactions { get; init; }
 
-    /// <summary>The names of the settings of roles and databases, except for those of extensions.</summary>
-    public IReadOnlyList<string>? StoredSettings { get; init; }
+    /// <summary>The roles and databases that have each setting, except for the settings of extensions.</summary>
+    public IReadOnlyDictionary<string, string>? StoredSettings { get; init; }
+
+    /// <summary>The databases whose names pg_restore would convert to the encoding of template1.</summary>
+    public IReadOnlyList<string>? ConvertedNames { get; init; }
 
     /// <summary>The nominal size of the lock table.</summary>
     public long LockSlots { get; init; }

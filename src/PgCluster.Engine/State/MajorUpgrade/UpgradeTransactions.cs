@@ -43,8 +43,8 @@ internal sealed class UpgradeTransactions(IClusterStore store, ClusterState stat
     public Task<bool> CompleteAsync(CancellationToken cancellationToken) =>
         CommitAsync(Record with { Phase = UpgradePhases.Completed }, [], EndSuspension(), cancellationToken);
 
-    public Task<bool> SettleAsync(string? statisticsError, CancellationToken cancellationToken) =>
-        CommitAsync(Record with { IsSettled = statisticsError is null, StatisticsError = statisticsError }, [], [], cancellationToken);
+    public Task<bool> SettleAsync(string[]? unanalyzed, string? error, CancellationToken cancellationToken) => CommitAsync(
+        Record with { IsSettled = error is null, StatisticsError = error, UnanalyzedTables = unanalyzed }, [], [], cancellationToken);
 
     private StoreOperation[] EndSuspension() =>
         Record.RollbackNode is { } node ? [new StoreOperation.Delete(StoreKeys.SuspendedNodes + node)] : [];
