@@ -4,10 +4,11 @@ using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.MajorUpgrade;
+using PgCluster.Tests.Integration.Together;
 
 namespace PgCluster.Tests.Integration.InterruptedUpgrades;
 
-/// <summary>Kills the client, an agent or a host at each step of one cluster's upgrade, which is repeated after every fault.</summary>
+/// <summary>Interrupts the client, an agent, a host or etcd at each step of an upgrade, which is repeated after every fault.</summary>
 [Trait("Run", "all")]
 public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
 {
@@ -18,6 +19,8 @@ public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
     [InlineData("agent", "prepare hold stop prove upgrade link cutover start")]
     [InlineData("host", "prepare hold stop prove upgrade link cutover start")]
     [InlineData("standby", "stop link cutover")]
+    [InlineData("reload", "hold upgrade cutover")]
+    [InlineData("etcd", "hold upgrade cutover")]
     public async Task One_version_runs_afterwards_and_has_every_commit(string victim, string steps)
     {
         await using var lab = await MajorLab.StartAsync();
@@ -58,6 +61,8 @@ public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
             {
                 "client" => Task.Run(() => client.Kill(), Token),
                 "agent" => RestartAgentAsync(lab, node),
+                "reload" => OperationSteps.ReloadAsync(lab, "agent-" + node),
+                "etcd" => FreezeEtcdAsync(lab),
                 _ => RebootAsync(lab, node, waitsForFailover: node == primary),
             });
             await client.WaitForExitAsync(Token).WaitAsync(BackupLab.Patience, Token);
@@ -78,6 +83,13 @@ public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
     {
         await lab.KillAsync("agent-" + node);
         await lab.StartAgentOfAsync(node);
+    }
+
+    /// <summary>The outage outlasts the cluster lock and the leader lease.</summary>
+    private static async Task FreezeEtcdAsync(MajorLab lab)
+    {
+        using var frozen = NodeFaults.Freeze(lab.Process(lab.EtcdName));
+        await Task.Delay(lab.Config.Leader.Ttl * 1.5, Token);
     }
 
     private static async Task RebootAsync(MajorLab lab, string node, bool waitsForFailover)

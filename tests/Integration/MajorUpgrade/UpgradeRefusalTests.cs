@@ -1,3 +1,4 @@
+using PgCluster.Client;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
@@ -16,6 +17,9 @@ public sealed class UpgradeRefusalTests
         await using var lab = await MajorLab.StartAsync();
         await lab.ApplySettingsAsync(
             new() { ["wal_level"] = "logical", ["vacuum_defer_cleanup_age"] = "1", ["force_parallel_mode"] = "off" });
+        var (due, _) = await lab.Cluster.Schedule.PlanAsync(new FailoverRequest(), TimeProvider.System.GetUtcNow().AddDays(1), Token);
+        await lab.Cluster.Schedule.AddAsync(due, Token);
+        await lab.WriteAsync("CREATE DATABASE café ENCODING LATIN1 LOCALE 'C' TEMPLATE template0");
         await lab.WriteAsync("SELECT pg_create_logical_replication_slot('idle', 'pgoutput')::text");
         await lab.WriteAsync(
             "CREATE EXTENSION adminpack; CREATE TABLE grants (item aclitem); ALTER ROLE app SET force_parallel_mode = off");
@@ -32,7 +36,10 @@ public sealed class UpgradeRefusalTests
         Assert.All(
             ["vacuum_defer_cleanup_age", "force_parallel_mode", "idle", "public.grants.item", "feed in app", "query_wait_timeout is 2 s"],
             obstacle => Assert.Contains(obstacle, refusal));
-        Assert.Contains("a role or database sets force_parallel_mode", refusal);
+        Assert.Contains("force_parallel_mode is set for role app,", refusal);
+        Assert.Contains("\"vacuum_defer_cleanup_age\" in the managed settings", refusal);
+        Assert.Contains(plan.Checks, check => check is { Name: "DatabasesReadable", Objects: ["café"] });
+        Assert.Contains(plan.Checks, check => check is { Name: "UpgradeSchedule", Status: CheckStatus.Warning });
         Assert.DoesNotContain("postmaster.pid", refusal);
         Assert.Equal(lab.Names, plan.Checks.Where(check => check.Objects.Contains("extension adminpack")).Select(check => check.Node));
         Assert.Contains(plan.Checks, check => check is { Name: "StandbyUpgrade", Node: "pg03", Status: CheckStatus.Warning });
@@ -65,6 +72,14 @@ public sealed class UpgradeRefusalTests
         Assert.Equal("15 1", await lab.WriteAsync(Sql));
         Assert.True(postmaster.IsRunning);
         Assert.False(Directory.Exists($"{lab.DataOf("pg01")}.pgcluster-rehearsal"));
+    }
+
+    internal static async Task AssertRefusedUnderAsync(string manager, ClusterConnection cluster)
+    {
+        var request = new MajorUpgradeRequest { To = 18 };
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => cluster.PrepareAsync(request, null, Token));
+        Assert.Equal(Reason.NotSupportedHere, error.Reason);
+        Assert.StartsWith($"{manager} would restart", error.Remedy, StringComparison.Ordinal);
     }
 
     internal static async Task SetWaitTimeoutAsync(MajorLab lab, int seconds)

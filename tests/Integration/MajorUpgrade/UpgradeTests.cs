@@ -3,6 +3,7 @@ using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.UpgradedBackups;
 
 namespace PgCluster.Tests.Integration.MajorUpgrade;
 
@@ -144,6 +145,24 @@ public sealed class UpgradeTests
 
         await upgrade;
         await subscriber.UntilAllAsync("SELECT count(*) FROM events", $"{rows}");
+    }
+
+    /// <summary>From version 17 on, ANALYZE runs the functions of an index with a restricted search_path.</summary>
+    [Fact]
+    public async Task A_table_that_the_new_version_cannot_analyze_is_reported()
+    {
+        await using var lab = new UpgradedBackupLab(nodes: 1);
+        await lab.InitializeAsync();
+        await lab.BackUpAsync();
+        await lab.WriteAsync("""
+            CREATE FUNCTION twice(int) RETURNS int IMMUTABLE RETURN $1 * 2;
+            CREATE FUNCTION key_of(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN twice($1); END';
+            CREATE TABLE orders AS SELECT 1 AS id; CREATE INDEX ON orders (key_of(id))
+            """);
+
+        var upgrade = await lab.UpgradeAsync();
+
+        Assert.EndsWith("orders in app (function twice(integer) does not exist)", Assert.Single(upgrade.UnanalyzedTables));
     }
 
     private static async Task VerifyDataAsync(MajorLab lab)

@@ -1,6 +1,7 @@
 using PgCluster.Client;
 using PgCluster.Playground.Pacemaker;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.MajorUpgrade;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
@@ -12,6 +13,9 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
     private const string Me = "ann@test";
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public Task A_major_upgrade_is_refused_with_the_reason() => UpgradeRefusalTests.AssertRefusedUnderAsync("Pacemaker", cluster.Cluster);
 
     [Fact]
     public async Task A_suspended_cluster_is_in_maintenance_mode_until_it_is_resumed()

@@ -2,6 +2,7 @@ using System.Globalization;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.MajorUpgrade;
 
 namespace PgCluster.Tests.Integration.Patroni;
 
@@ -167,6 +168,10 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
             Assert.Contains($"patronictl {command}", error.Remedy, StringComparison.Ordinal);
         }
     }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public Task A_major_upgrade_is_refused_with_the_reason() => UpgradeRefusalTests.AssertRefusedUnderAsync("Patroni", lab.Cluster);
 
     [Fact]
     [Trait("Run", "all")]

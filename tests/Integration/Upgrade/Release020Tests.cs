@@ -61,6 +61,9 @@ public sealed class Release020Tests(Release020 released) : IClassFixture<Release
 
         // With two nodes, each failover goes to the other version.
         await UpgradeAsync("pg02");
+        Assert.Contains(
+            "pg01: its agent is too old for a major upgrade",
+            (await lab.Cluster.PrepareAsync(new MajorUpgradeRequest { To = 19 }, null, ClusterLab.Token)).Plan.Refusal?.Message);
         await FailOverAsync();
         await FailOverAsync();
         await UpgradeAsync("pg01");

@@ -3,6 +3,7 @@ using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.MajorUpgrade;
+using PgCluster.Tests.Integration.Settings;
 
 namespace PgCluster.Tests.Integration.UpgradeRollbacks;
 
@@ -40,6 +41,22 @@ public sealed class RollbackTests
     }
 
     [Fact]
+    public async Task A_primary_that_hangs_in_its_shutdown_returns_with_the_old_version()
+    {
+        await using var lab = await MajorLab.StartAsync();
+        await UpgradeRefusalTests.SetWaitTimeoutAsync(lab, 20);
+        var (upgrade, checkpointer) = (await lab.PlanAsync(lab.Request), lab.ServerProcess("pg01", "checkpointer")!.Value);
+        var freeze = new Observer(step => Assert.True(step != "stop" || checkpointer.Signal(UnixSignal.Stop)));
+
+        await lab.UnderWritersAsync(async () =>
+        {
+            var report = await upgrade.RunAsync(freeze, Token);
+            Assert.Equal((OperationOutcome.RolledBack, Reason.StepTimeout), (report.Outcome, report.ErrorReason));
+            await lab.UntilAllRunAsync(lab.Old);
+        }, allowsErrors: true, writers: 2);
+    }
+
+    [Fact]
     public async Task A_rollback_requires_consent_keeps_the_discarded_data_and_allows_another_upgrade()
     {
         await using var lab = await MajorLab.StartAsync();
@@ -54,10 +71,14 @@ public sealed class RollbackTests
         [
             await lab.Cluster.PrepareAsync(new StartRequest([kept], BackupLab.Patience, "", ""), Token),
             await lab.Cluster.PrepareAsync(new RepairRequest { Node = kept, Method = RepairMethod.Clone }, Token),
+            await lab.Cluster.PrepareAsync(new RemoveNodeRequest { Name = kept }, Token),
         ];
         Assert.All(destructive, operation => Assert.Equal(Reason.NodeNeeded, operation.Plan.Refusal?.Reason));
+        await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.ResumeNodeAsync(kept, "it@here", Token));
         Assert.Equal(Reason.DataLossNotAllowed, (await lab.PlanRollbackAsync(allowsDataLoss: false)).Plan.Refusal?.Reason);
-        await lab.ApplySettingsAsync(new() { ["transaction_timeout"] = "1h" });
+        var change = await lab.Cluster.PrepareAsync(SettingsLab.Set(("transaction_timeout", "1h")), Token);
+        Assert.Contains("keeps PostgreSQL 15", change.Plan.Checks.Single(check => check.Name == "SettingsAgent").Evidence);
+        await BackupLab.SucceedAsync(change);
         Assert.Contains("transaction_timeout", (await lab.PlanRollbackAsync()).Plan.Refusal?.Message);
         await lab.ApplySettingsAsync(new() { ["transaction_timeout"] = null });
 

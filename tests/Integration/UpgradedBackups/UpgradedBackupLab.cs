@@ -40,10 +40,12 @@ internal sealed class UpgradedBackupLab(int nodes) : VersionLab(Old, New, nodes,
         Assert.Equal("", await FailedAsync("Backup"));
     }
 
-    internal async Task UpgradeAsync()
+    internal async Task<PgCluster.MajorUpgrade> UpgradeAsync()
     {
         await WaitUntilLedAndSoundAsync();
-        await SucceedAsync(await Cluster.PrepareAsync(new MajorUpgradeRequest { To = New, SkipRehearsal = true }, null, Token));
+        var upgrade = await Cluster.PrepareAsync(new MajorUpgradeRequest { To = New, SkipRehearsal = true }, null, Token);
+        await SucceedAsync(upgrade);
+        return upgrade.Details;
     }
 
     internal async Task RollBackAsync() => await SucceedAsync(await Cluster.PrepareUpgradeRollbackAsync(true, "", "it@here", Token));

@@ -1,3 +1,4 @@
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
 using static PgCluster.Tests.Integration.UpgradedBackups.UpgradedBackupLab;
 
@@ -96,6 +97,50 @@ public sealed class UpgradedBackupTests
 
         IEnumerable<string?> Archives() =>
             Directory.GetDirectories($"{lab.Repository}/archive/{lab.Config.Name}").Select(Path.GetFileName).Order(StringComparer.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_rollback_node_is_left_out_of_a_restore_and_joins_it_at_the_completion()
+    {
+        await using var lab = new UpgradedBackupLab(nodes: 3);
+        await lab.InitializeAsync();
+        await lab.BackUpAsync();
+        var kept = (await lab.UpgradeAsync()).RollbackNode!;
+        var target = await lab.InsertAsync(1);
+        await lab.InsertAsync(2);
+        await NodeSuspensions.DeleteAsync(lab.Store, kept, Token);
+
+        await lab.RestoreAsync(target);
+
+        await lab.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, BackupLab.Patience, _ => { }, Token);
+        Assert.Equal(Old, PostgresBinaries.ReadMajor(lab.DataOf(kept)));
+        await lab.CompleteUpgradeAsync();
+        await lab.UntilAllAsync(State, "18: 1");
+    }
+
+    [Fact]
+    public async Task Unarchived_WAL_of_a_replaced_version_is_not_deleted_and_stays_restorable()
+    {
+        await using var lab = new UpgradedBackupLab(nodes: 1);
+        await lab.InitializeAsync();
+        await lab.BackUpAsync();
+        var before = await lab.InsertAsync(1);
+        await lab.UpgradeAsync();
+        await lab.CompleteUpgradeAsync();
+        await lab.InsertAsync(2);
+        await lab.RestoreAsync(before, sideServer: true);
+        await lab.InsertAsync(3);
+        var segment = await lab.WriteAsync("SELECT pg_walfile_name(pg_current_wal_lsn())");
+        await lab.RestoreAsync(before);
+        await lab.AssertBackupsAsync(Old, New, Old);
+        File.Delete(Assert.Single(
+            Directory.GetFiles($"{lab.Repository}/archive/{lab.Config.Name}/18-2", $"{segment}-*", SearchOption.AllDirectories)));
+
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.Backups.CompleteRestoreAsync(Token));
+
+        Assert.Contains(segment, error.Message, StringComparison.Ordinal);
+        await lab.RestoreAsync(BackupLab.To(null) with { Undo = true });
+        Assert.Equal("18: 1,2,3", await lab.WriteAsync(State));
     }
 
     /// <summary>On one machine, two servers cannot have a tablespace at the same path.</summary>
