@@ -13,7 +13,7 @@ static class TestAreas
         "HostMajorUpgrade", "AdoptedMajorUpgrade",
     ];
 
-    static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades"];
+    static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades", "UpgradeOutages"];
 
     // The longest beginning of a file's path counts.
     static readonly Dictionary<string, string[]> Listed = new(StringComparer.Ordinal)

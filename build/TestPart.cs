@@ -40,6 +40,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("major-upgrade", "MajorUpgrade"),
         new("upgrade-rollbacks", "UpgradeRollbacks"),
         new("interrupted-upgrades", "InterruptedUpgrades"),
+        new("upgrade-outages", "UpgradeOutages"),
         new("patroni", "Patroni"),
         new("together", "Together"),
         new("module", "Commands", "Module"),

@@ -1,105 +1,15 @@
-using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.State;
-using PgCluster.Tests.Integration.Backups;
-using PgCluster.Tests.Integration.Failover;
-using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.MajorUpgrade;
-using PgCluster.Tests.Integration.Together;
 
 namespace PgCluster.Tests.Integration.InterruptedUpgrades;
 
-/// <summary>Interrupts the client, an agent, a host or etcd at each step of an upgrade, which is repeated after every fault.</summary>
+/// <summary>Kills the client, or kills or reloads the primary's agent, during a major upgrade.</summary>
 [Trait("Run", "all")]
 public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
 {
-    private static CancellationToken Token => ClusterLab.Token;
-
     [Theory]
-    [InlineData("client", "prepare hold stop prove upgrade link cutover start")]
-    [InlineData("agent", "prepare hold stop prove upgrade link cutover start")]
-    [InlineData("host", "prepare hold stop prove upgrade link cutover start")]
-    [InlineData("standby", "stop link cutover")]
+    [InlineData("client", UpgradeInterruption.EveryStep)]
+    [InlineData("agent", UpgradeInterruption.EveryStep)]
     [InlineData("reload", "hold upgrade cutover")]
-    [InlineData("etcd", "hold upgrade cutover")]
-    public async Task One_version_runs_afterwards_and_has_every_commit(string victim, string steps)
-    {
-        await using var lab = await MajorLab.StartAsync();
-        foreach (var step in steps.Split(' '))
-        {
-            if (await IsUpgradedAsync(lab))
-            {
-                await BackupLab.SucceedAsync(await lab.PlanRollbackAsync());
-            }
-
-            await lab.UntilAllRunAsync(lab.Old);
-            await InterruptAsync(lab, victim, step);
-            output.WriteLine($"{victim} killed at {step}: {await lab.PrimaryAsync()} runs {await lab.WriteAsync("SHOW server_version")}");
-        }
-
-        await (await IsUpgradedAsync(lab) ? Task.CompletedTask : lab.UpgradeAsync());
-        await lab.CompleteUpgradeAsync();
-    }
-
-    private static async Task<bool> IsUpgradedAsync(MajorLab lab) =>
-        (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Upgrade?.RunsNewVersion == true;
-
-    private static async Task InterruptAsync(MajorLab lab, string victim, string step)
-    {
-        var primary = await lab.PrimaryAsync();
-        var node = victim == "standby" ? lab.Names.First(name => name != primary) : primary;
-        await lab.UnderWritersAsync(async () =>
-        {
-            using var client = lab.StartCommandLine("major-upgrade", "start", "--to", $"{lab.New}", "--skip-rehearsal", "--yes");
-            for (var seen = ""; !seen.Contains($"\n{step}:", StringComparison.Ordinal);)
-            {
-                seen += "\n" + (await client.StandardError.ReadLineAsync(Token) ?? throw new InvalidOperationException(seen));
-            }
-
-            await Poll.UntilAsync("pg_upgrade runs the new server", () =>
-                step != "upgrade" || File.Exists($"{lab.DataOf(primary)}.pgcluster-upgrade/data/postmaster.pid"));
-            await (victim switch
-            {
-                "client" => Task.Run(() => client.Kill(), Token),
-                "agent" => RestartAgentAsync(lab, node),
-                "reload" => OperationSteps.ReloadAsync(lab, "agent-" + node),
-                "etcd" => FreezeEtcdAsync(lab),
-                _ => RebootAsync(lab, node, waitsForFailover: node == primary),
-            });
-            await client.WaitForExitAsync(Token).WaitAsync(BackupLab.Patience, Token);
-            await lab.UntilHealthyAsync();
-        }, allowsErrors: victim != "client", writers: 2);
-
-        await lab.UntilNoRequestAsync();
-        var expected = await IsUpgradedAsync(lab) ? lab.New : lab.Old;
-        Assert.All(lab.Names.Select(lab.DataOf), data =>
-        {
-            Assert.True(DataDirectoryProcesses.FindPostmaster(data) is null || PostgresBinaries.ReadMajor(data) == expected, data);
-            Assert.False(File.Exists($"{data}.pgcluster-upgrade/old/global/pg_control"), "the old version could be started");
-        });
-        Assert.All(await lab.Cluster.GetPoolersAsync(Token), pooler => Assert.Equal(PoolerState.Active, pooler.State));
-    }
-
-    private static async Task RestartAgentAsync(MajorLab lab, string node)
-    {
-        await lab.KillAsync("agent-" + node);
-        await lab.StartAgentOfAsync(node);
-    }
-
-    /// <summary>The outage outlasts the cluster lock and the leader lease.</summary>
-    private static async Task FreezeEtcdAsync(MajorLab lab)
-    {
-        using var frozen = NodeFaults.Freeze(lab.Process(lab.EtcdName));
-        await Task.Delay(lab.Config.Leader.Ttl * 1.5, Token);
-    }
-
-    private static async Task RebootAsync(MajorLab lab, string node, bool waitsForFailover)
-    {
-        var staged = $"{lab.DataOf(node)}.pgcluster-upgrade/data";
-        await lab.KillAsync("agent-" + node);
-        await RejoinTools.KillMarkedAsync("PGCLUSTER_UPGRADE", staged, TimeProvider.System, Token);
-        await DataDirectoryProcesses.KillAllAsync(staged, TimeProvider.System, Token);
-        await DataDirectoryProcesses.KillAllAsync(lab.DataOf(node), TimeProvider.System, Token);
-        await (waitsForFailover ? lab.UntilReplacedAsync(node) : Task.CompletedTask);
-        await lab.StartAgentOfAsync(node);
-    }
+    public Task One_version_runs_afterwards_and_has_every_commit(string victim, string steps) =>
+        UpgradeInterruption.VerifyAsync(victim, steps, output);
 }

@@ -1,0 +1,15 @@
+using PgCluster.Tests.Integration.MajorUpgrade;
+
+namespace PgCluster.Tests.Integration.UpgradeOutages;
+
+/// <summary>Loses the host of the primary or of a standby, or etcd, during a major upgrade.</summary>
+[Trait("Run", "all")]
+public sealed class UpgradeOutageTests(ITestOutputHelper output)
+{
+    [Theory]
+    [InlineData("host", UpgradeInterruption.EveryStep)]
+    [InlineData("standby", "stop link cutover")]
+    [InlineData("etcd", "hold upgrade cutover")]
+    public Task One_version_runs_afterwards_and_has_every_commit(string victim, string steps) =>
+        UpgradeInterruption.VerifyAsync(victim, steps, output);
+}
