@@ -9,6 +9,7 @@ apt-get -qq install --no-install-recommends postgresql-17 postgresql-17-cron
 systemctl stop postgresql@17-main
 pg_conftool set listen_addresses '*'
 pg_conftool set wal_log_hints on
+pg_conftool set wal_keep_size 64MB
 pg_conftool set synchronous_standby_names 'ANY 1 (pg01, pg02, pg03)'
 echo 'host replication old 10.0.0.0/24 scram-sha-256' >>/etc/postgresql/17/main/pg_hba.conf
 '@
@@ -38,9 +39,11 @@ $seen.RollbackDrift = @(Get-Drift)
 
 Move-Primary pg01
 bed cut pg03
+$null = Suspend-PgClusterNode pg03 -Reason 'its host and pooler are down'
 $seen.Down = "$(Get-ErrorOf { Update-PgClusterVersion -To 18 })"
 $null = Update-PgClusterVersion -To 18 -ExcludeNode pg03 -SkipRehearsal
 bed boot pg03
+$null = Resume-PgClusterNode pg03
 $seen.Returned = @(Get-Drift)
 $null = Update-PgCluster
 Wait-Healthy

@@ -53,5 +53,5 @@ function Measure-Aftermath {
     $seen.Packages = Get-ServerPackage ($hosts + 'pg04')
     $seen.Versions = Get-ServerVersion
     $seen.Rows = Invoke-AsPostgres 'SELECT count(*) FROM orders'
-    $seen.Problems = Get-Problem
+    $seen.Problems = @(Get-Problem)
 }
