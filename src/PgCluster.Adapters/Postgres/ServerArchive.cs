@@ -51,7 +51,11 @@ internal sealed class ServerArchive(
         }
 
         var counters = new ArchiverCounters(Number(row[0]), Number(row[1]), row[2]);
-        var actions = files.Select(file => (File: file, Action: _refusals.Next(file, queue.IsQueued(file), counters))).ToList();
+
+        // A file that was archived meanwhile is not queued either, and must not be mistaken for one that was set aside.
+        var queued = files.Where(queue.IsQueued).ToHashSet();
+        var actions = files.Intersect(queue.Inherited())
+            .Select(file => (File: file, Action: _refusals.Next(file, queued.Contains(file), counters))).ToList();
         foreach (var (file, action) in actions)
         {
             switch (action)
