@@ -21,6 +21,7 @@ internal class VersionLab(int from, int to, int nodes = 3, Dictionary<string, st
     {
         ["postgres.bin_directory"] = BinOf(from),
         ["backup.passphrase_file"] = PassphraseFile,
+        ["agent.handoff_directory"] = Path.Combine(Home, "run"),
     };
 
     internal string BinOf(int major) => $"{Root}/{major}/bin";

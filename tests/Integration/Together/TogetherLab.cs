@@ -18,10 +18,6 @@ internal sealed class TogetherLab() : VersionLab(15, 18, nodes: 4)
     /// <summary>The managed value that every node must have.</summary>
     public string WorkMem { get; set; } = "5MB";
 
-    // Only paths differ from a new cluster.
-    protected override Dictionary<string, string> Settings =>
-        new(base.Settings) { ["agent.handoff_directory"] = Path.Combine(Home, "run") };
-
     public override async ValueTask InitializeAsync()
     {
         await base.InitializeAsync();
