@@ -41,8 +41,9 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
     }
 
     /// <param name="isIdle">True for a standby that has no archiver: its marks are left over from its time as the primary.</param>
-    internal void Record(Lsn position, bool isIdle)
+    internal void Record(Lsn archived, bool isIdle)
     {
+        var position = SegmentOf(archived);
         if (ReadPosition() != position)
         {
             // An older position after a power cut only queues more files.

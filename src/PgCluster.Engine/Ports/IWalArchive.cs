@@ -15,7 +15,7 @@ internal interface IWalArchive
     Task ResumeRestoreCommandAsync(TimeSpan hold, CancellationToken cancellationToken);
 
     /// <summary>
-    /// Records that all WAL before <paramref name="position"/> is archived. A promotion queues the WAL after it for the archiver.
+    /// Records that the segments before that of <paramref name="position"/> are archived. A promotion queues the rest for the archiver.
     /// </summary>
     void RecordArchivePosition(Lsn position);
 

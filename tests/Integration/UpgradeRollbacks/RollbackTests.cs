@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
@@ -11,6 +12,8 @@ namespace PgCluster.Tests.Integration.UpgradeRollbacks;
 [Trait("Run", "all")]
 public sealed class RollbackTests
 {
+    private const int SegmentBytes = 16 << 20;
+
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
@@ -62,6 +65,10 @@ public sealed class RollbackTests
         await using var lab = await MajorLab.StartAsync();
         await lab.WriteAsync("CREATE TABLE orders AS SELECT 'before' AS note");
         var kept = (await lab.UpgradeAsync()).Upgrade!.RollbackNode!;
+        var checkpoint = (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Upgrade!.Cutover!.OldLeader.Lsn!.Value;
+        Assert.Equal(
+            new Lsn(checkpoint.Value / SegmentBytes * SegmentBytes),
+            new ArchiveQueue(lab.DataOf(kept), SegmentBytes, ClusterLab.Account).Read(always: false, written: null).Position);
         await lab.WriteAsync("UPDATE orders SET note = 'after'");
         await lab.KillAsync("agent-" + kept);
         await lab.StartAgentOfAsync(kept);

@@ -64,7 +64,9 @@ internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplic
 
     public Task ResumeRestoreCommandAsync(TimeSpan hold, CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public void RecordArchivePosition(Lsn position) => throw new NotSupportedException();
+    public void RecordArchivePosition(Lsn position)
+    {
+    }
 
     public Task WatchInheritedWalAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 

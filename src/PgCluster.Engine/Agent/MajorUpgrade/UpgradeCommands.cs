@@ -82,6 +82,9 @@ internal sealed class UpgradeCommands(NodeContext node, NodeStepDown stepDown) :
                 await VerifyStoppedAtAsync(upgrade, checkpoint, token);
                 await RemoveEarlierFilesAsync(state, token);
                 await Server.LinkAsync(upgrade, offset => primary.ReadPackageAsync(upgrade.Id, offset, token), token);
+
+                // The package exists only if the primary has archived its WAL. A rollback would report an older position as a gap.
+                node.Server.Archive.RecordArchivePosition(checkpoint);
             }
 
             VerifyFiles(operation.Id, UpgradeStages.Linking);
