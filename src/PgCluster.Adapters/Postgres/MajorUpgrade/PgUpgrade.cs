@@ -97,7 +97,7 @@ internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, Upgr
         ]);
         var environment = new Dictionary<string, string?>(command.Environment)
         {
-            // Compiling the catalog queries of pg_dump takes longer than running them.
+            // The catalog queries of pg_dump need no JIT compilation.
             ["PGOPTIONS"] = $"{OwnSession.Options} -c idle_session_timeout=0 -c jit=off",
             [Mark] = newData, ["PGHOST"] = null, ["PGHOSTADDR"] = null,
             ["PGPASSWORD"] = survey.Superuser != server.Options.User ? null : server.Options.Password ?? PasswordFile.Lookup(
