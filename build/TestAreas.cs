@@ -166,6 +166,10 @@ static class TestAreas
             : throw new BuildException($"{file} has no area: add '{name}' to build/TestAreas.cs");
     }
 
+    /// <summary>The patterns for the namespaces of an area. The name of one area can be a prefix of another's.</summary>
+    public static string[] Namespaces(string project, string area) =>
+        [$"PgCluster.Tests.{project}.{area}", $"PgCluster.Tests.{project}.{area}.*"];
+
     /// <summary>All areas there are.</summary>
     public static IReadOnlyCollection<string> All(string tests) => In(tests, "Unit", "Integration");
 

@@ -91,15 +91,15 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
         };
         var whole = Areas.Where(
             a => Directory.Exists(repository.Path("tests", project, a)) && Only?.Contains(a) != false && !Without.Contains(a));
-        List<string> queries = [.. whole.Select(a => $"/*/{Namespace(a)}/[(Run!=soak)&{lease}]")];
+        List<string> queries = [.. whole.SelectMany(Namespaces).Select(name => $"/*/{name}/[(Run!=soak)&{lease}]")];
         if (traits is not null)
         {
-            var others = string.Join('&', Without.Select(a => $"(!{Namespace(a)})"));
+            var others = string.Join('&', Without.SelectMany(Namespaces).Select(name => $"(!{name})"));
             queries.AddRange(
-                (Only?.Select(Namespace) ?? [others.Length > 0 ? others : "*"]).Select(namespaces => $"/*/{namespaces}/{traits}"));
+                (Only?.SelectMany(Namespaces) ?? [others.Length > 0 ? others : "*"]).Select(namespaces => $"/*/{namespaces}/{traits}"));
         }
 
-        string Namespace(string area) => $"PgCluster.Tests.{project}.{area}*";
+        string[] Namespaces(string area) => TestAreas.Namespaces(project, area);
         return queries.Count == 0
             ? null
             : [

@@ -1,3 +1,4 @@
+using System.IO.Enumeration;
 using PgCluster.Build;
 
 namespace PgCluster.Tests.Unit.Architecture;
@@ -21,6 +22,13 @@ public sealed class TestAreasTests
     [Fact]
     public void Every_Pester_file_has_an_area() =>
         Assert.All(SourceTree.Files("tests/Pester", "*.Tests.ps1"), file => Assert.NotEmpty(TestAreas.OfPester(file).Area));
+
+    [Theory]
+    [InlineData("")]
+    [InlineData(".Nested")]
+    public void A_namespace_is_selected_only_by_its_own_area(string suffix) =>
+        Assert.All(Areas, area => Assert.Equal([area], Areas.Where(selected => TestAreas.Namespaces("Unit", selected)
+            .Any(pattern => FileSystemName.MatchesSimpleExpression(pattern, $"PgCluster.Tests.Unit.{area}{suffix}")))));
 
     [Theory]
     [InlineData("src/PgCluster.Engine/Rules/Roles/RoleRule.cs", "Roles")]
