@@ -77,10 +77,11 @@ internal static class OperationSteps
         await s.Lab.WaitUntilLedAsync();
     }
 
+    /// <summary>A change on the leader becomes the cluster's policy, so the standbys are then the nodes that differ.</summary>
     private static async Task DivergeAsync(Scene s)
     {
         await ReloadAsync(s.Lab, "agent-" + s.Node, new() { ["PGCLUSTER_FAILOVER_MAX_DATA_LOSS"] = "7MiB" });
-        await s.Lab.UntilReportedAsync($"{s.Node} has failover.max_data_loss");
+        await s.Lab.UntilReportedAsync($"{(s.Node == s.Primary ? s.Standby : s.Node)} has failover.max_data_loss");
         await ReloadAsync(s.Lab, "agent-" + s.Node);
     }
 
