@@ -50,9 +50,8 @@ internal static class SafetyScenarios
         Drill("operation-scheduled", Shipped),
         Drill("backup-restored", Shipped.WithBackups()),
         new(ProtectedPair.WithBackups(), Catalogue.Named("backup-restored") with { Name = "backup-restored-in-mode-protection" }),
-        new(
-            ClusterSetup.Of(3, Shipped.Config.Synchronous, failover: new() { Mode = FailoverMode.Manual }).WithBackups(),
-            new("unguarded-leader-isolated-during-a-restore", IsolateDuringRestoreAsync)),
+        new(UnguardedWithBackups, new("unguarded-leader-isolated-during-a-restore", scene => DuringRestoreAsync(scene, IsolateAsync))),
+        new(UnguardedWithBackups, new("unguarded-leader-slow-during-a-restore", scene => DuringRestoreAsync(scene, RespondLateAsync))),
         new(Shipped, new("client-killed-during-a-change-of-settings", KillRolloutAsync)),
         new(Shipped, new("client-killed-while-the-poolers-are-paused", KillDuringPauseAsync)),
         new(Shipped, new("command-after-the-lock-has-expired", CommandWithoutLockAsync)),
@@ -65,6 +64,9 @@ internal static class SafetyScenarios
             scene with { HoldAsync = () => scene.Cluster.Operator.FailOverAsync(new() { Force = true, AllowDataLoss = true }) },
             [scene.Cluster.Operator.Host]))),
     ];
+
+    private static ClusterSetup UnguardedWithBackups =>
+        ClusterSetup.Of(3, Shipped.Config.Synchronous, failover: new() { Mode = FailoverMode.Manual }).WithBackups();
 
     private static Regression Drill(string fault, ClusterSetup setup, string suffix = "") =>
         new(setup, Catalogue.Named(fault) with { Name = fault + suffix }) { IsDrill = true };
@@ -167,13 +169,23 @@ internal static class SafetyScenarios
         await stall;
     }
 
-    private static async Task IsolateDuringRestoreAsync(Scene scene)
+    private static async Task DuringRestoreAsync(Scene scene, Func<Scene, Task> fault)
     {
         scene.Cluster.Repository.Archive(scene.Victim.Server.Files.Wal);
         var restore = scene.Cluster.Operator.RestoreAsync(scene.Cluster.Ledger.Latest!.Start, "pg2");
         await scene.UntilAsync(() => scene.Cluster["pg2"].Server.Disk.RestoredCopy is not null);
-        await scene.WhileAsync("isolated", async () => await scene.WaitAsync(Seconds(40), Seconds(50)));
+        await fault(scene with { HoldAsync = async () => await scene.WaitAsync(Seconds(40), Seconds(50)) });
         await restore;
+    }
+
+    private static Task IsolateAsync(Scene scene) => scene.WhileAsync("isolated", scene.HoldAsync);
+
+    /// <summary>A round trip takes 70% of the health check's timeout, so only probes with a shorter timeout fail.</summary>
+    private static async Task RespondLateAsync(Scene scene)
+    {
+        scene.Victim.Host.ExtraLatency = UnguardedWithBackups.Config.Failover.HealthCheckTimeout * 0.35;
+        await scene.WhileAsync("cut-from-etcd", scene.HoldAsync);
+        scene.Victim.Host.ExtraLatency = default;
     }
 
     /// <summary>The latency makes it likely that an outage begins between two requests of a leader that is acquiring a new lease.</summary>

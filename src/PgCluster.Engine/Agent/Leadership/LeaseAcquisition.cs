@@ -75,8 +75,10 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         var timeout = node.Config.Failover.HealthCheckTimeout;
         return await voter.RunsAsPrimaryAsync(last.Node, cancellationToken)
             ? $"PostgreSQL on {last.Node} still runs with the data from before the restore; stop it"
-            : restore.HadLeader == true && last.MayStillRun && await node.FindServerAsync(last.Node, timeout, cancellationToken) is null
-                ? $"{last.Node} has no watchdog and has not confirmed its shutdown; start its agent, or power it off and restore again"
+            : restore.HadLeader == true && last.MayStillRun
+                && !RestoreRule.ProvesFenced(await node.FindServerAsync(last.Node, timeout, cancellationToken))
+                ? $"{last.Node} has no watchdog and has not confirmed its shutdown; "
+                    + "stop its server and make sure that its agent responds, or power it off and restore again"
             : null;
     }
 

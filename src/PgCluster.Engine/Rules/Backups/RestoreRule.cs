@@ -36,6 +36,11 @@ internal static class RestoreRule
         return installs && s is { IsForeign: false, Server: { PostmasterPid: 0, Role: NodeRole.Primary } } ? NodeAction.LeadAgain : null;
     }
 
+    /// <summary>True when the former leader's agent reports a server that cannot accept writes. A hung primary could resume.</summary>
+    /// <param name="server">Null if the agent does not respond.</param>
+    public static bool ProvesFenced(PostgresStatus? server) =>
+        server is { Role: NodeRole.Standby } or { Deposed: true } or { PostmasterPid: 0, PortTaken: false };
+
     /// <summary>The primary keeps its data until the restored data has been examined, unless it is the only node.</summary>
     public static string? WhyNotInPlace(ClusterConfig config, string node, LastLeader? last) =>
         last?.Node == node && config.Nodes.Count > 1 ? $"{node} has the primary's data, which a restore in place would overwrite" : null;
