@@ -95,7 +95,8 @@ public class ClusterLab : IAsyncLifetime
             };
         }
 
-        await WaitUntilNoClientWaitsAsync();
+        await WarmUpAsync();
+        await WaitUntilAgentsMayVoteAsync();
     }
 
     public virtual async ValueTask DisposeAsync()
@@ -334,26 +335,30 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>
-    /// Until every agent and every pooler's keeper has answered promptly a few times in a row, at most half a minute: processes that have
-    /// only just begun, this one among them, compile what they do for the first time, and beside others that takes longer than the budgets
-    /// of a first test. A plan that nobody follows asks for all that the next one will need.
+    /// Waits at most 30 s until the agents and proxies respond promptly, so that the first test does not pay for connections and JIT
+    /// compilation. A failover is planned only once, because its checks run the postgres executable about a dozen times on every node.
     /// </summary>
-    private async Task WaitUntilNoClientWaitsAsync()
+    private async Task WarmUpAsync()
     {
         var clock = Stopwatch.StartNew();
+        var isPlanned = false;
         for (var prompt = 0; prompt < 5 && clock.Elapsed < TimeSpan.FromSeconds(30);)
         {
-            var look = Stopwatch.StartNew();
-            prompt = await AnswersAsync() && look.Elapsed < TimeSpan.FromSeconds(0.5) ? prompt + 1 : 0;
+            var probe = Stopwatch.StartNew();
+            prompt = await RespondsAsync() && probe.Elapsed < TimeSpan.FromSeconds(0.5) ? prompt + 1 : 0;
             await Task.Delay(100);
         }
 
-        async Task<bool> AnswersAsync()
+        async Task<bool> RespondsAsync()
         {
             try
             {
-                await Cluster.PrepareAsync(
-                    new FailoverRequest { Actor = "it@here", Why = "nothing: nobody follows it" }, CancellationToken.None);
+                if (!isPlanned)
+                {
+                    await Cluster.PrepareAsync(new FailoverRequest { Actor = "it@here", Why = "warm-up" }, CancellationToken.None);
+                    isPlanned = true;
+                }
+
                 return (await Cluster.GetNodesAsync(CancellationToken.None)).All(n => n.State == NodeState.Running)
                     && (await Cluster.GetPoolersAsync(CancellationToken.None)).All(p => p.State == PoolerState.Active);
             }
@@ -363,6 +368,13 @@ public class ClusterLab : IAsyncLifetime
             }
         }
     }
+
+    /// <summary>
+    /// A new agent refuses to vote for leader.ttl, so a test that expects no election could not fail during that time. The tests of a lab
+    /// whose lease exceeds the polling budget run within it.
+    /// </summary>
+    private Task WaitUntilAgentsMayVoteAsync() => Config.Leader.Ttl >= Poll.Budget ? Task.CompletedTask : Poll.UntilAsync(
+        "every agent may vote", async () => (await Store.GetReportsAsync(Token)).All(report => report.IsPromised != true));
 
     private void RequireNoNeighborsForShortLease()
     {
