@@ -118,8 +118,9 @@ public sealed class RolloutFaultTests(SettingsLab lab)
         await lab.StartAgainAsync("agent-" + away);
         await lab.Cluster.ResumeNodeAsync(away, "it@here", Token);
 
-        await lab.UntilAllShowAsync("max_worker_processes", "10");
+        // The standby starts with 10, restarts with 20 to replay the first change, and then restarts with 10 again.
         await UntilOneRevisionAsync();
+        await lab.UntilAllShowAsync("max_worker_processes", "10");
         await lab.WaitUntilSoundAsync(Patience);
         var failover = await (await lab.Cluster.PrepareAsync(new FailoverRequest { Target = away }, Token)).RunAsync(null, Token);
         Assert.Equal((OperationOutcome.Succeeded, away), (failover.Outcome, failover.NewPrimary));
