@@ -51,7 +51,7 @@ Describe 'Every output type' -Tag Cluster {
     # A cmdlet reports the cluster that it opens, so most pairs can be stopped there. They would otherwise take an hour.
     It 'makes every cmdlet act on its cluster, or fail with the cause' {
         $samples = foreach ($type in $types) { ($one = New-Sample $type); Copy-Serialized $one }
-        $values = @{ ScriptBlock = {}; IDictionary = @{ work_mem = '8MB' }; TimeSpan = 60 }
+        $values = @{ ScriptBlock = {}; IDictionary = @{ work_mem = '8MB' }; TimeSpan = 60; Int32 = 18 }
         Set-Content "$TestDrive/settings.toml" ''
         $reached = 0
         $wrong = foreach ($cmdlet in $cmdlets.Where{ $_.Parameters.ContainsKey('Cluster') -and $_.Name -ne 'Export-PgClusterReport' }) {
