@@ -18,6 +18,9 @@ public sealed class NodeCommandsTests : IAsyncDisposable
     private static readonly ClusterConfig Config = new()
     {
         Name = "c",
+
+        // Timers are recognized by their length, and the default equals the timeout of the check before a primary starts.
+        Agent = new() { KeyRetryInterval = TimeSpan.FromMilliseconds(700) },
         Nodes =
         [
             .. new[] { "pg01", "pg02" }.Select(
