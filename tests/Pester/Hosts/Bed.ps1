@@ -11,6 +11,7 @@ function Invoke-Scenario([string] $Name) {
     $folder = New-Item -ItemType Directory "$TestDrive/$Name"
     $record = Join-Path (New-Item -ItemType Directory -Force "$Repository/artifacts/test-results") "hosts-$Name.json"
     $output = bash "$PSScriptRoot/bed.sh" $folder timeout 1400 @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Workstation.ps1" $Name $record 2>&1
+    if ($LASTEXITCODE -eq 124) { $output = @($output) + "The scenario $Name timed out." }
     if ($LASTEXITCODE) { throw ($output | Select-Object -Last 250 | Out-String) }
     Get-Content $record | ConvertFrom-Json
 }
