@@ -55,7 +55,7 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
         // After a promotion, pgBackRest refuses a backup until pg_control has the new timeline.
         await db.RunAsync("CHECKPOINT", cancellationToken, CheckpointTimeout);
         var timeline = (await server.ReadControlAsync(cancellationToken)).Timeline;
-        if (timeline > 1)
+        if (timeline > 1 && !IsQueued(TimelineHistory.FileName(timeline)))
         {
             // PostgreSQL does not archive the history of a timeline that began before archiving was enabled.
             await PushAsync(TimelineHistory.FileName(timeline), cancellationToken);
@@ -63,27 +63,16 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
 
         // The archiver sleeps for a minute after a failure, which is as long as the backup waits for it.
         WakeArchiver();
-        try
+        foreach (var key in (await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken)).Repositories)
         {
-            foreach (var key in (await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken)).Repositories)
-            {
-                string[] arguments =
-                [
-                    "--type=" + type switch { BackupType.Full => "full", BackupType.Differential => "diff", _ => "incr" }, "--start-fast",
-                    .. requestId is null ? Array.Empty<string>() : [$"--annotation={CatalogReader.RequestAnnotation}={requestId}"],
-                    .. isExtra ? [$"--annotation={CatalogReader.ExtraAnnotation}=y"] : Array.Empty<string>(),
-                    .. await BlockOptionsAsync(key, cancellationToken), $"--repo={key}", "--no-expire-auto", ArchiveWait.Option, "backup",
-                ];
-                await CopyAsync(arguments, progress, cancellationToken);
-            }
-        }
-        catch (PgClusterException) when (ArchiveQueue.Waiting(server.Options.DataDirectory).Order(StringComparer.Ordinal)
-            .FirstOrDefault() is { } oldest
-            && DataDirectoryProcesses.FindPostmaster(server.Options.DataDirectory) is not null)
-        {
-            // If the archiver is the cause, pgBackRest reports only a timeout. This call then fails with the real error.
-            await PushAsync(oldest, cancellationToken);
-            throw;
+            string[] arguments =
+            [
+                "--type=" + type switch { BackupType.Full => "full", BackupType.Differential => "diff", _ => "incr" }, "--start-fast",
+                .. requestId is null ? Array.Empty<string>() : [$"--annotation={CatalogReader.RequestAnnotation}={requestId}"],
+                .. isExtra ? [$"--annotation={CatalogReader.ExtraAnnotation}=y"] : Array.Empty<string>(),
+                .. await BlockOptionsAsync(key, cancellationToken), $"--repo={key}", "--no-expire-auto", ArchiveWait.Option, "backup",
+            ];
+            await CopyAsync(arguments, progress, cancellationToken);
         }
     }
 
@@ -156,8 +145,18 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
         await copying.ConfigureAwait(isStalled ? ConfigureAwaitOptions.SuppressThrowing : ConfigureAwaitOptions.None);
         if (isStalled)
         {
+            await ReproduceArchiverErrorAsync(cancellationToken);
             throw new PgClusterException(
                 Reason.BackupFailed, $"its WAL does not reach the repository; read the server log of {server.Options.NodeName}");
+        }
+    }
+
+    /// <summary>Only the server log has the archiver's error. A push of the file at which it is stuck throws the same one.</summary>
+    private async Task ReproduceArchiverErrorAsync(CancellationToken cancellationToken)
+    {
+        if (await db.AskIfRunningAsync("SELECT last_failed_wal FROM pg_stat_archiver", cancellationToken) is { } file && IsQueued(file))
+        {
+            await PushAsync(file, cancellationToken);
         }
     }
 
@@ -171,6 +170,9 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
         (await engine.QueryAsync(["help", "backup", "expire-auto"], cancellationToken)).Split('\n', StringSplitOptions.TrimEntries)
             .Any(line => line.Split(": ") is ["current", not ("y" or "true")]);
 
+    private bool IsQueued(string file) => ArchiveQueue.Waiting(server.Options.DataDirectory).Contains(file);
+
+    /// <summary>Not for a file that a working archiver may push: both would write the same temporary file in the repository.</summary>
     private Task PushAsync(string file, CancellationToken cancellationToken) =>
         engine.PushAsync(server.InData($"pg_wal/{file}"), cancellationToken);
 
