@@ -12,8 +12,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     private const string NoLeader = "has no etcd leader";
 
     private readonly EtcdEndpoint[] _endpoints = [.. options.Endpoints.Select(endpoint => new EtcdEndpoint(endpoint, options, time))];
-    private readonly SemaphoreSlim _authenticating = new(1, 1);
-    private volatile string? _token;
+    private readonly EtcdLogin _login = new(options, time, log);
     private int _current;
 
     public EtcdOptions Options { get; } = options;
@@ -83,7 +82,9 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     {
         var token = await GetTokenAsync(budget);
         var before = Revisions.Now;
-        var response = await TryAsync(call, token, authenticates: false, budget);
+        var response = await TryAsync(
+            (member, limit) => GrpcConnection.WithinAsync(limit, Time, options => call(member, options), HeadersFor(token), budget.Caller),
+            token, authenticates: false, budget);
         if (((response as RangeResponse)?.Header ?? (response as TxnResponse)?.Header) is { Revision: > 0 } header)
         {
             Revisions.Observe(before, header.Revision);
@@ -99,14 +100,8 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         return (HeadersFor(token), token);
     }
 
-    /// <summary>Makes the next call get a new token, unless somebody else got one already.</summary>
-    public void ForgetToken(string? token)
-    {
-        if (_token == token)
-        {
-            _token = null;
-        }
-    }
+    /// <inheritdoc cref="EtcdLogin.Forget"/>
+    public void ForgetToken(string? token) => _login.Forget(token);
 
     /// <summary>What one member says of itself; null when it answers that this user may not know.</summary>
     /// <exception cref="RpcException">It does not answer.</exception>
@@ -114,7 +109,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     {
         try
         {
-            return await endpoint.GetStatusAsync(_token, timeout, cancellationToken);
+            return await endpoint.GetStatusAsync(_login.Token, timeout, cancellationToken);
         }
         catch (RpcException e)
             when (e.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.InvalidArgument)
@@ -167,8 +162,6 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         {
             endpoint.Dispose();
         }
-
-        _authenticating.Dispose();
     }
 
     private string UserForErrors => Options.User is { } user ? $" of user '{user}'" : "";
@@ -186,12 +179,12 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     }
 
     private async Task<T?> TryAsync<T>(
-        Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, string? token, bool authenticates, RequestDeadline budget)
+        Func<EtcdEndpoint, TimeSpan, Task<T>> call, string? token, bool authenticates, RequestDeadline budget)
         where T : class
     {
         budget.Caller.ThrowIfCancellationRequested();
 
-        // A password is slow to check by design, and each try given up too early makes a busy member check it once more.
+        // A password is slow to check by design, and each try given up too early makes the next member check it too.
         var timeout = budget.NextTry(authenticates ? 4 : 1);
         if (timeout <= TimeSpan.Zero)
         {
@@ -201,8 +194,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         var endpoint = Current;
         try
         {
-            var answer = await GrpcConnection.WithinAsync(
-                timeout, Time, options => call(endpoint, options), HeadersFor(token), budget.Caller);
+            var answer = await call(endpoint, timeout);
             endpoint.Heard();
             return answer;
         }
@@ -235,43 +227,21 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         }
     }
 
-    private async Task<string?> GetTokenAsync(RequestDeadline budget)
-    {
-        if (Options.User is null || _token is not null)
-        {
-            return _token;
-        }
-
-        await _authenticating.WaitAsync(budget.Caller);
-        try
-        {
-            return _token ??= await AuthenticateAsync(budget);
-        }
-        finally
-        {
-            _authenticating.Release();
-        }
-    }
+    private async Task<string?> GetTokenAsync(RequestDeadline budget) =>
+        Options.User is null ? null : _login.Token ?? await AuthenticateAsync(budget);
 
     private async Task<string> AuthenticateAsync(RequestDeadline budget)
     {
-        var request = new AuthenticateRequest { Name = Options.User, Password = Options.Password };
         while (true)
         {
             try
             {
                 if (await TryAsync(
-                    (member, call) => member.Users.AuthenticateAsync(request, call), token: null, authenticates: true,
+                    (member, limit) => _login.WaitAsync(member, HeadersFor(null), limit, budget.Caller), token: null, authenticates: true,
                     budget) is { } response)
                 {
                     return response.Token;
                 }
-            }
-            catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.FailedPrecondition })
-            {
-                // Users are configured here, but etcd does not ask for them (yet): it needs no token.
-                EtcdLog.AuthenticationNotEnabled(Log, EndpointNames);
-                return "";
             }
             catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.InvalidArgument })
             {

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
@@ -143,6 +144,44 @@ public sealed class EtcdAuthTests
         }
     }
 
+    [Fact]
+    public async Task A_login_that_is_slower_than_the_timeout_of_a_call_succeeds_after_few_requests()
+    {
+        await using var server = await StartAsync("--bcrypt-cost", "12");
+        await using var store = Connect(server, "/app", timeout: TimeSpan.FromMilliseconds(150));
+        var before = await CountLoginsAsync(server);
+
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Poll.UntilAsync("a read succeeds", async () =>
+            await Record.ExceptionAsync(() => store.GetAsync("/k", Token)) is null)));
+
+        // The timeout of the login doubles with each request, so eight of them cover more than 30 s.
+        Assert.InRange(await CountLoginsAsync(server) - before, 1, 8);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_login_moves_to_the_next_member_when_the_first_does_not_respond()
+    {
+        await using var server = await StartAsync();
+        await using var silent = new TcpCutter(server.Members[0].ClientUrl);
+        silent.Silence();
+        await using var store = Connect(server, "/app", timeout: TimeSpan.FromSeconds(6), first: silent.Address);
+        var before = await CountLoginsAsync(server);
+
+        Assert.All(await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => store.GetAsync("/k", Token))), Assert.Null);
+
+        Assert.Equal(before + 1, await CountLoginsAsync(server));
+    }
+
+    private static async Task<int> CountLoginsAsync(EtcdServer server)
+    {
+        using var http = new HttpClient();
+        var metrics = await http.GetStringAsync(new Uri(server.Members[0].ClientUrl, "/metrics"), Token);
+        var counter = metrics.Split('\n')
+            .Single(line => line.StartsWith("grpc_server_started_total{grpc_method=\"Authenticate\"", StringComparison.Ordinal));
+        return int.Parse(counter.Split(' ')[^1], CultureInfo.InvariantCulture);
+    }
+
     private static async Task<EtcdServer> StartAsync(params string[] arguments)
     {
         var server = await EtcdServer.StartAsync(new EtcdServerOptions { Arguments = ["--bcrypt-cost", "4", .. arguments] });
@@ -168,14 +207,16 @@ public sealed class EtcdAuthTests
         }
     }
 
-    private static EtcdStore Connect(EtcdServer server, string ns, string password = Password, ILogger? logger = null) => new(
+    private static EtcdStore Connect(
+        EtcdServer server, string ns, string password = Password, ILogger? logger = null, TimeSpan? timeout = null,
+        Uri? first = null) => new(
         new EtcdOptions
         {
-            Endpoints = [server.Members[0].ClientUrl],
+            Endpoints = first is null ? [server.Members[0].ClientUrl] : [first, server.Members[0].ClientUrl],
             Namespace = ns,
             User = "app",
             Password = password,
-            Timeout = TimeSpan.FromSeconds(20)
+            Timeout = timeout ?? TimeSpan.FromSeconds(20)
         },
         TimeProvider.System,
         logger ?? NullLogger.Instance);

@@ -25,7 +25,7 @@ internal sealed class NodeFailsafe(NodeContext node)
             && node.Time.GetElapsedTime(_received.Since) > node.Config.Health.FailoverTimeout / 2;
         var refusal = !node.Config.Leader.Failsafe && !request.StoreIsFull ? $"leader.failsafe is off on {node.Self.Name}"
             : isReplaceable ? "its server has failed, and etcd is available for an election"
-            : !node.Promises.TryPromise(request) ? "it has since voted or seen another leader"
+            : !node.Promises.TryPromise(request) ? "it has not seen that leader in etcd, or has since voted or seen another leader"
             : null;
         if (refusal is not null)
         {
