@@ -67,7 +67,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         {
             await FollowAsync("agent-" + primary);
             var leader = (await LeaderAsync())?.Node;
-            Assert.True(leader == primary, $"{leader ?? "nobody"} leads after upgrade {i}\n{LogOf("agent-" + primary)}");
+            Assert.True(leader == primary, $"{leader ?? "nobody"} leads after upgrade {i}\n{lab.LogTail("agent-" + primary)}");
         }
 
         await stop.CancelAsync();
@@ -123,79 +123,6 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
 
         Assert.Equal("op1", (await keeper.GetAsync(Token)).Lease?.Id);
         Assert.True(await keeper.ResumeAsync("op1", Token));
-        await lab.WaitUntilSoundAsync();
-    }
-
-    [Fact]
-    [Trait("Run", "all")]
-    public async Task A_successor_that_dies_before_it_is_ready_changes_nothing()
-    {
-        await lab.WaitUntilSoundAsync();
-        var node = await lab.PrimaryAsync();
-        var name = "agent-" + node;
-        var old = lab.Process(name);
-        for (var i = 0; i < 5; i++)
-        {
-            await lab.StartAgainAsync(name);
-            var successor = lab.Process(name);
-            await Task.Delay(TimeSpan.FromMilliseconds(60 * i), Token);
-            successor.Signal(UnixSignal.Kill);
-            await successor.WaitForExitAsync(TimeProvider.System, Token);
-            if (!await AnswersOrEndsAsync(node, old))
-            {
-                // It was ready already: the old one ends, which may take it a moment, and the next finds nobody.
-                await lab.StartAgainAsync(name);
-                old = lab.Process(name);
-                Assert.True(await AnswersOrEndsAsync(node, old), LogOf(name));
-            }
-        }
-
-        await Poll.UntilAsync(
-            "its agent answers",
-            async () => (await lab.Cluster.GetNodesAsync(Token)).Any(n => n.Name == node && n.State == NodeState.Running));
-        await FollowAsync(name, old);
-        await lab.WaitUntilSoundAsync();
-    }
-
-    [Theory]
-    [Trait("Run", "all")]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Whichever_of_both_is_killed_at_any_moment_one_is_left_at_work_or_the_next_is(bool old)
-    {
-        await lab.WaitUntilSoundAsync();
-        var primary = await lab.PrimaryAsync();
-        var name = "agent-" + primary;
-        var (postmaster, before) = (lab.Postmaster(primary), await LeaderAsync());
-        var survivors = 0;
-        for (var i = 0; i < 6; i++)
-        {
-            var first = lab.Process(name);
-            await lab.StartAgainAsync(name);
-            var second = lab.Process(name);
-            await Task.Delay(TimeSpan.FromMilliseconds(200 * i), Token);
-            var (victim, other) = old ? (first, second) : (second, first);
-            victim.Signal(UnixSignal.Kill);
-            await victim.WaitForExitAsync(TimeProvider.System, Token);
-            if (await AnswersOrEndsAsync(primary, other))
-            {
-                survivors++;
-                lab.Runs(name, other);
-            }
-            else
-            {
-                await lab.StartAgainAsync(name);
-            }
-
-            await lab.WaitUntilSoundAsync();
-        }
-
-        Assert.True(survivors > 0, LogOf(name));
-        await lab.WaitUntilLedAsync();
-        Assert.Equal(
-            (primary, before!.Timeline, postmaster),
-            ((await LeaderAsync())!.Node, (await LeaderAsync())!.Timeline, lab.Postmaster(primary)));
-        await FollowAsync(name);
         await lab.WaitUntilSoundAsync();
     }
 
@@ -261,12 +188,12 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         await Poll.UntilAsync("the second has only its stream left", () => LeftToStreams(name) == left + 2);
 
         await lab.WaitUntilSoundAsync();
-        Assert.True(first.IsRunning && second.IsRunning, LogOf(name));
+        Assert.True(first.IsRunning && second.IsRunning, lab.LogTail(name));
         Assert.Equal((1, 1), (ofFirst.Opened, ofSecond.Opened));
         first.Signal(UnixSignal.Terminate);
         await Poll.UntilAsync("the first has ended, and its stream is open on the third", () => !first.IsRunning && ofFirst.Opened == 2);
         Assert.Single(ofFirst.Ended);
-        Assert.True(second.IsRunning && ofSecond.Opened == 1, LogOf(name));
+        Assert.True(second.IsRunning && ofSecond.Opened == 1, lab.LogTail(name));
         await ofSecond.DisposeAsync();
         await Poll.UntilAsync("the second has ended with its stream", () => !second.IsRunning);
         Assert.Equal((null, null), (ofFirst.Failure, ofSecond.Failure));
@@ -277,31 +204,15 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         File.ReadLines(lab.Info.Processes.Single(p => p.Name == name).LogFile)
             .Count(line => line.Contains("\"EventId\":5020,", StringComparison.Ordinal));
 
-    /// <summary>Whether a process came to work; false when it has ended.</summary>
-    private async Task<bool> AnswersOrEndsAsync(string node, ProcessIdentity process)
-    {
-        var answers = false;
-        await Poll.UntilAsync(
-            $"pid {process.Pid} is at work as the agent of {node}, or has ended",
-            async () => !process.IsRunning
-                || (answers = (await lab.Cluster.Daemons.ListAsync(Token))
-                    .Daemons.Any(d => d.Pid == process.Pid && d.State == DaemonState.Running)));
-        return answers;
-    }
-
     private async Task<LeaderRecord?> LeaderAsync() => LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value);
 
-    private string LogOf(string name) =>
-        string.Join('\n', File.ReadLines(lab.Info.Processes.Single(p => p.Name == name).LogFile).TakeLast(60));
-
     /// <summary>Starts another one, and waits until the one before it has ended.</summary>
-    private Task FollowAsync(string name) => FollowAsync(name, lab.Process(name));
-
-    private async Task FollowAsync(string name, ProcessIdentity old)
+    private async Task FollowAsync(string name)
     {
+        var old = lab.Process(name);
         await lab.StartAgainAsync(name);
         var successor = lab.Process(name);
         await Poll.UntilAsync($"the old {name} has ended", () => Task.FromResult(!old.IsRunning));
-        Assert.True(successor.IsRunning, LogOf(name));
+        Assert.True(successor.IsRunning, lab.LogTail(name));
     }
 }

@@ -21,6 +21,9 @@ public class UpgradeLab : ClusterLab
     /// <summary>Where a daemon of the cluster finds the one before it.</summary>
     public string DirectoryOf(string daemon) => Path.Combine(_directory, Config.Name, daemon);
 
+    public string LogTail(string daemon) =>
+        string.Join('\n', File.ReadLines(Info.Processes.Single(p => p.Name == daemon).LogFile).TakeLast(60));
+
     /// <summary>Starts a program that takes the work of a running daemon over; null for the program that the lab was made with.</summary>
     public async Task ReplaceAsync(string daemon, string? program)
     {
