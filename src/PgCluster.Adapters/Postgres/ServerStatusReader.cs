@@ -16,6 +16,7 @@ internal sealed class ServerStatusReader(
     private readonly ProgramWatch _program = new(server.Time);
     private readonly LoginProbe _login = new(server);
     private readonly DurabilityProbe _durability = new();
+    private volatile bool _hasResponded;
 
     internal async Task<PostgresStatus> ReadAsync(CancellationToken cancellationToken)
     {
@@ -39,9 +40,17 @@ internal sealed class ServerStatusReader(
             };
         }
 
+        // The software watchdog may have frozen the server while no agent was running. It continues only after this agent has reacquired
+        // the leader lease, so a wait for the connection would only delay the clients and could cause a failover.
+        if (!_hasResponded && ProcessStat.Read(postmaster.Pid) is { State: 'T' })
+        {
+            return await ProbeSilentAsync(postmaster, new TimeoutException("the process is frozen"), cancellationToken);
+        }
+
         try
         {
             var json = await db.ScalarAsync(ProbeQuery.Sql, cancellationToken);
+            _hasResponded = true;
             var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid), json!, cancellationToken);
             if (status.PendingSettings.Count > 0)
             {

@@ -64,6 +64,21 @@ public sealed class StandbyLeaseTests(StandbyLeaseLab lab) : IClassFixture<Stand
         Assert.Equal((lab.PortOf(primary), postmaster), (await lab.WriteThroughAsync("app"), lab.Postmaster(primary)));
     }
 
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_frozen_primary_continues_when_its_killed_agent_is_restarted()
+    {
+        var primary = await PrimaryWithLeaseAsync();
+        var postmaster = lab.Postmaster(primary);
+        await lab.KillAsync("agent-" + primary);
+        await Poll.UntilAsync("the server is frozen", () => IsFrozen(postmaster));
+
+        await lab.StartAgainAsync("agent-" + primary);
+
+        await lab.WaitUntilSoundAsync();
+        Assert.Equal((lab.PortOf(primary), postmaster), (await lab.WriteThroughAsync("app"), lab.Postmaster(primary)));
+    }
+
     private static bool IsFrozen(ProcessIdentity process) => ProcessStat.Read(process.Pid) is { State: 'T' };
 
     private async Task<StandbyLeaseRecord?> LeaseAsync() => (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).StandbyLease;

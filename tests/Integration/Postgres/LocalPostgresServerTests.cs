@@ -505,6 +505,25 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Run", "all")]
+    public async Task A_new_agent_does_not_wait_for_a_connection_to_a_frozen_server()
+    {
+        var options = await _lab.CreatePrimaryAsync("pg01");
+        await _lab.Open(options).Process.StartAsync(Token);
+        var postmaster = DataDirectoryProcesses.FindPostmaster(options.DataDirectory)!.Value;
+        postmaster.Signal(UnixSignal.Stop);
+        await Fixtures.Poll.UntilAsync("the postmaster is frozen", () => ProcessStat.Read(postmaster.Pid) is { State: 'T' });
+        var server = _lab.Open(options with { ConnectTimeout = Fixtures.Poll.Budget * 2 });
+
+        var status = await server.ProbeAsync(Token).WaitAsync(Fixtures.Poll.Budget, Token);
+
+        Assert.Equal((NodeRole.Primary, NodeState.Unknown, postmaster.Pid), (status.Role, status.State, status.PostmasterPid));
+        Assert.Contains("frozen", status.Evidence, StringComparison.Ordinal);
+        postmaster.Signal(UnixSignal.Continue);
+        await PostgresLab.ProbeUntilAsync(server, s => s.State == NodeState.Running);
+    }
+
+    [Fact]
     public async Task A_standby_without_its_primary_does_not_stream_and_slots_are_listed()
     {
         var options = await _lab.CreatePrimaryAsync("pg01", "wal_level = logical");
