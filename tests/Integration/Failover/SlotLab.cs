@@ -25,12 +25,18 @@ internal static class SlotQueries
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
 
+    public static async Task<NpgsqlConnection> ConnectAsync(this ClusterLab lab, string node)
+    {
+        var connection = new NpgsqlConnection(
+            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false");
+        await connection.OpenAsync(ClusterLab.Token);
+        return connection;
+    }
+
     /// <summary>Runs statements on a node, one at a time, and returns the first value of the last one.</summary>
     public static async Task<string> SqlAsync(this ClusterLab lab, string node, params string[] statements)
     {
-        await using var connection = new NpgsqlConnection(
-            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false");
-        await connection.OpenAsync(ClusterLab.Token);
+        await using var connection = await lab.ConnectAsync(node);
         object? result = null;
         foreach (var sql in statements)
         {

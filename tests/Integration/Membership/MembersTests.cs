@@ -1,6 +1,8 @@
 using System.Security.Cryptography;
+using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;
@@ -79,6 +81,34 @@ public sealed class MembersTests(MembersLab lab)
         Assert.Null(DataDirectoryProcesses.FindPostmaster(request.DataDirectory));
         Assert.Null(await lab.Store.GetAsync(StoreKeys.Members + "pg05", Token));
         await lab.WaitUntilSoundAsync();
+    }
+
+    [Theory]
+    [InlineData("pg06", true, "pg06 streams")]
+    [InlineData("pg07", false, "pg07 streams; no active replication slot was found for pg07")]
+    [Trait("Run", "all")]
+    public async Task Adding_a_node_waits_for_a_late_slot_but_does_not_require_one(string name, bool slotAppears, string result)
+    {
+        await lab.WaitUntilSoundAsync();
+        var (primary, slot) = (await lab.PrimaryAsync(), SlotName.Of(name));
+
+        // The leader cannot create the node's slot while a temporary slot has its name.
+        await using var session = await lab.ConnectAsync(primary);
+        await using var reserve = new NpgsqlCommand($"SELECT pg_create_physical_replication_slot('{slot}', temporary => true)", session);
+        await reserve.ExecuteNonQueryAsync(Token);
+        await lab.StartAgentOfAsync(name);
+
+        var adding = (await lab.Cluster.PrepareAsync(Request(name), Token)).RunAsync(null, Token);
+        await Poll.UntilAsync($"commits wait for {name}", () => WaitedForAsync(name), SlotQueries.Patience);
+        await (slotAppears ? session.CloseAsync() : Task.CompletedTask);
+        var added = await adding;
+
+        var active = await lab.SqlAsync(
+            primary, $"SELECT count(*) FROM pg_replication_slots WHERE slot_name = '{slot}' AND active AND NOT temporary");
+        var removal = await lab.Cluster.PrepareAsync(new RemoveNodeRequest { Name = name, StopServer = true }, Token);
+        Assert.Equal(OperationOutcome.Succeeded, (await removal.RunAsync(null, Token)).Outcome);
+        Assert.True(added.Outcome == OperationOutcome.Succeeded, added.Error);
+        Assert.Equal((slotAppears ? "1" : "0", result), (active, added.Steps.Single(s => s.Name == "stream").Detail));
     }
 
     [Fact]

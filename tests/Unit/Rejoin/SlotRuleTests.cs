@@ -85,6 +85,24 @@ public sealed class SlotRuleTests
         Assert.Empty(SlotRule.Bypassed(Config, primary with { Slots = [Slot("pgcluster_pg02", 100, active: true)] }));
     }
 
+    [Theory]
+    [InlineData("", "pgcluster_pg03", true, true)]
+    [InlineData("", "pgcluster_pg02", false, true)]
+    [InlineData("pgcluster_pg02", "pgcluster_pg02", false, true)]
+    [InlineData("pgcluster_pg02", "pgcluster_pg02", true, false)]
+    [InlineData("operators_slot", "operators_slot", true, false)]
+    public void A_standby_awaits_its_slot_until_the_upstream_reports_it_active(string configured, string slot, bool active, bool awaits)
+    {
+        NodeReport[] reports =
+        [
+            Report("pg01", Primary(Slot(slot, 1, active))),
+            Report("pg02", Primary() with { Role = NodeRole.Standby, UpstreamSlot = configured }),
+        ];
+        Assert.Equal(awaits ? ["pg02"] : [], SlotRule.AwaitingSlot(["pg01", "pg02", "pg03"], reports));
+    }
+
+    private static NodeReport Report(string name, PostgresStatus server) => new(name, server, "1", DateTimeOffset.UnixEpoch);
+
     private static NodeConfig Node(string name) =>
         new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
 

@@ -202,7 +202,8 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
                     || (role == NodeRole.Primary && server.Role != role)).ToList();
             if (waiting is not [var (first, report), ..])
             {
-                return $"{string.Join(", ", nodes)}: running with the restored data";
+                var result = $"{string.Join(", ", nodes)}: running with the restored data";
+                return role == NodeRole.Standby ? await new SlotWait(Cluster).FinishAsync(nodes, result, cancellationToken) : result;
             }
 
             busyAt = waiting.Exists(node => node.Report?.Job is not null) ? Time.GetTimestamp() : busyAt;

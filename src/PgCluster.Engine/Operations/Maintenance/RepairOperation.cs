@@ -108,12 +108,13 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
 
     private async Task<string> StreamAsync(CancellationToken cancellationToken)
     {
+        var slots = new SlotWait(Cluster, Options.FollowTimeout);
         while (true)
         {
             var now = await ServerOfAsync(Details.Name, cancellationToken);
             if (now.IsReplayingDelayed || CascadeRule.Follows(Config, Details.Name, now, Details.Upstream!, Details.UpstreamTimeline))
             {
-                return now.Evidence;
+                return await slots.FinishAsync([Details.Name], now.Evidence, cancellationToken);
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);

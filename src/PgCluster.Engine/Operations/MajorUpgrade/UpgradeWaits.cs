@@ -8,10 +8,10 @@ internal sealed class UpgradeWaits(ClusterScope cluster)
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan IdleLimit = TimeSpan.FromMinutes(2);
 
-    public Task<string> ForNodesAsync(string[] nodes, CancellationToken cancellationToken)
+    public async Task<string> ForNodesAsync(string[] nodes, CancellationToken cancellationToken)
     {
         Lsn? replayed = null;
-        return UntilAsync(state =>
+        var result = await UntilAsync(state =>
         {
             var (name, report) = nodes
                 .Select(node => (node, Report: NodeReport.FromJson(state[StoreKeys.Nodes + node]?.Value ?? "")))
@@ -21,6 +21,7 @@ internal sealed class UpgradeWaits(ClusterScope cluster)
             replayed = report?.Postgres.ReplayLsn;
             return name is null ? null : ($"{name} does not stream: {report?.Postgres.Evidence ?? "its agent is down"}", isBusy);
         }, [.. nodes.Select(node => StoreKeys.Nodes + node)], cancellationToken);
+        return await new SlotWait(cluster).FinishAsync(nodes, result, cancellationToken);
     }
 
     public Task<string> ForStatisticsAsync(CancellationToken cancellationToken) => UntilAsync(

@@ -26,6 +26,7 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
 
     private async Task<string> StreamAsync(CancellationToken cancellationToken)
     {
+        var slots = new SlotWait(Cluster, request.Timeout);
         await UntilAsync(
             request.Timeout,
             reports =>
@@ -54,6 +55,6 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
                 return streams ? null : own.Postgres.Evidence;
             },
             cancellationToken);
-        return $"{request.Name} streams";
+        return await slots.FinishAsync([request.Name], $"{request.Name} streams", cancellationToken);
     }
 }

@@ -306,8 +306,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         var changing = new List<string>();
         foreach (var name in standbys.Where(name => Config.Rejoin.Slots && !Config.Node(name).Cascades))
         {
-            if (!primary.Slots.Any(s => s is { Active: true, Logical: false } && s.Name == SlotName.Of(name))
-                && !SlotRule.HasForeignSlot(await ServerOfAsync(name, cancellationToken)))
+            if (!SlotRule.HasActiveSlotOf(name, primary) && !SlotRule.HasForeignSlot(await ServerOfAsync(name, cancellationToken)))
             {
                 changing.Add(name);
             }

@@ -65,6 +65,20 @@ internal static class SlotRule
     public static bool HasSlotOf(string node, IReadOnlyList<ReplicationSlot> slots) =>
         slots.Any(s => s is { Logical: false, RestartLsn: not null } && s.Name == SlotName.Of(node));
 
+    /// <summary>True when the node's slot on this server is in use.</summary>
+    public static bool HasActiveSlotOf(string node, PostgresStatus upstream) =>
+        upstream.Slots.Any(s => s is { Logical: false, Active: true } && s.Name == SlotName.Of(node));
+
+    /// <summary>The standbys that their agents still have to connect to a slot, on the primary or on another standby.</summary>
+    public static string[] AwaitingSlot(IReadOnlyCollection<string> standbys, IReadOnlyList<NodeReport> reports) =>
+    [
+        .. from report in reports
+           let server = report.Postgres
+           where standbys.Contains(report.Name) && server is not { Role: NodeRole.Primary, State: NodeState.Running }
+           where !server.IsReplayingDelayed && !HasForeignSlot(server) && !reports.Any(r => HasActiveSlotOf(report.Name, r.Postgres))
+           select report.Name,
+    ];
+
     /// <summary>True when the standby streams through a slot that is none of ours.</summary>
     public static bool HasForeignSlot(PostgresStatus server) => server.UpstreamSlot is { Length: > 0 } present && !SlotName.IsOurs(present);
 }

@@ -1,0 +1,50 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>
+/// Waits until standbys stream through their replication slots. A standby that connected before its slot existed reconnects once, and the
+/// next command of a script would find it not streaming. A standby works without a slot, so this wait never fails an operation.
+/// </summary>
+/// <param name="stepTimeout">The timeout of the step that starts now; null if it has none.</param>
+internal sealed class SlotWait(ClusterScope cluster, TimeSpan? stepTimeout = null)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+
+    private readonly long _began = cluster.Time.GetTimestamp();
+
+    /// <summary>Returns the step's result, with a note if a slot was not in use within failover.follow_timeout.</summary>
+    public async Task<string> FinishAsync(string[] standbys, string result, CancellationToken cancellationToken)
+    {
+        if (!cluster.Config.Rejoin.Slots || !cluster.Manager.Has(ManagerCapability.Elections))
+        {
+            return result;
+        }
+
+        var pending = await WaitAsync(standbys, cancellationToken);
+        return pending is [] ? result
+            : $"{result}{(result is "" ? "" : "; ")}no active replication slot was found for {string.Join(", ", pending)}";
+    }
+
+    private async Task<string[]> WaitAsync(string[] pending, CancellationToken cancellationToken)
+    {
+        var longest = cluster.Config.Failover.FollowTimeout;
+        var remaining = ((0.9 * stepTimeout) - cluster.Time.GetElapsedTime(_began)) ?? longest;
+        using var limit = new TimeLimit(TimeSpan.FromTicks(Math.Clamp(remaining.Ticks, 0, longest.Ticks)), cluster.Time, cancellationToken);
+        try
+        {
+            while ((pending = SlotRule.AwaitingSlot(pending, await cluster.Store.GetReportsAsync(limit.Token))) is not [])
+            {
+                await Task.Delay(PollInterval, cluster.Time, limit.Token);
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+
+        return pending;
+    }
+}
