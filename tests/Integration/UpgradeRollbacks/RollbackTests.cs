@@ -60,6 +60,22 @@ public sealed class RollbackTests
     }
 
     [Fact]
+    public async Task A_rollback_node_that_is_listed_before_the_upgraded_standby_does_not_prevent_a_failover()
+    {
+        await using var lab = await MajorLab.StartAsync();
+        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(new SetNodeRequest { Name = "pg03", Weight = 1 }, Token));
+        await lab.UntilHealthyAsync();
+        Assert.Equal("pg02", (await lab.UpgradeAsync()).Upgrade!.RollbackNode);
+        await lab.WriteAsync("CREATE TABLE orders AS SELECT 'after' AS note");
+        await lab.UntilHealthyAsync();
+
+        await lab.PowerOffAsync("pg01");
+
+        await lab.UntilSqlAsync("pg03", "NOT pg_is_in_recovery()");
+        Assert.Equal("after", await lab.SqlAsync("pg03", "TABLE orders"));
+    }
+
+    [Fact]
     public async Task A_rollback_requires_consent_keeps_the_discarded_data_and_allows_another_upgrade()
     {
         await using var lab = await MajorLab.StartAsync();

@@ -89,6 +89,21 @@ public sealed class ElectionRuleTests
         Assert.Equal("it is gone", Why("pg01"));
     }
 
+    [Theory]
+    [InlineData("pg02@0/0 pg03@1/1000", NodeState.Stopped)]
+    [InlineData("pg02@0/0 pg03@1/1000", NodeState.Foreign)]
+    [InlineData("pg03@1/1000 pg02@0/0 pg04@0/0", NodeState.Stopped)]
+    public void Servers_with_replaced_data_do_not_outvote_the_only_standby(string votes, NodeState state)
+    {
+        var situation = Situation(votes, "ANY 1 (pg03)");
+        foreach (var node in (string[])["pg02", "pg04"])
+        {
+            situation = Change(situation, node, n => n with { Vote = n.Vote! with { State = state, SystemIdentifier = "replaced" } });
+        }
+
+        Assert.Equal(["pg03"], Ranked(situation));
+    }
+
     [Fact]
     public void A_data_directory_of_another_cluster_never_wins()
     {

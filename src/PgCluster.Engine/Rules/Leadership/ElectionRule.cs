@@ -190,9 +190,10 @@ internal static class ElectionRule
     private static bool IsForeign(PostgresStatus vote, ElectionSituation situation) =>
         vote.SystemIdentifier is { } own && own != MajoritySystemIdentifier(situation);
 
+    /// <summary>Running standbys count first, because a stopped server may have the data that a major upgrade has replaced.</summary>
     private static string? MajoritySystemIdentifier(ElectionSituation situation) =>
-        situation.Nodes.Select(n => n.Vote?.SystemIdentifier).OfType<string>().CountBy(s => s, StringComparer.Ordinal)
-            .MaxBy(g => g.Value).Key;
+        situation.Nodes.Select(n => n.Vote).Where(vote => vote?.SystemIdentifier is not null).GroupBy(vote => vote!.SystemIdentifier)
+            .MaxBy(votes => (votes.Count(CommitQuorum.IsStandby), votes.Count()))?.Key;
 
     private static RankingKey RankingKeyOf(ElectionNode node) => new(node.Name, node.FailureDomain, node.Weight)
     {
