@@ -63,7 +63,7 @@ internal sealed class MajorLab : VersionLab
     internal async Task UntilHealthyAsync()
     {
         var problem = "";
-        await Record.ExceptionAsync(() => Poll.UntilAsync("the cluster is healthy", async () =>
+        var failure = await Record.ExceptionAsync(() => Poll.UntilAsync("the cluster is healthy", async () =>
         {
             await Task.Delay(TimeSpan.FromMilliseconds(500), Token);
             problem = await FailedAsync("");
@@ -72,7 +72,7 @@ internal sealed class MajorLab : VersionLab
                 || reports.Any(report => report.Job is not null || report.Backup?.Percent is not null) ? " an agent is busy" : "";
             return problem.Length == 0;
         }, Patience));
-        Assert.True(problem.Length == 0, problem);
+        Assert.True(failure is null, $"{problem} ({failure?.Message})");
     }
 
     /// <summary>Runs an action under writers, which must neither lose nor repeat a commit.</summary>

@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
@@ -66,7 +67,12 @@ public sealed class RollbackTests
         await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(new SetNodeRequest { Name = "pg03", Weight = 1 }, Token));
         await lab.UntilHealthyAsync();
         Assert.Equal("pg02", (await lab.UpgradeAsync()).Upgrade!.RollbackNode);
-        await lab.WriteAsync("CREATE TABLE orders AS SELECT 'after' AS note");
+        await lab.WriteAsync("CREATE TABLE orders AS SELECT 'after' AS note", "postgres");
+
+        // The checks do not wait for a slow rollback node. The leader rehearses with every report.
+        NodeReport[] standbys = [.. (await lab.Store.GetReportsAsync(Token)).Where(report => report.Name != "pg01")];
+        var verdict = (await ElectionBallot.ReadAsync(lab.Store, lab.Config, Token)).Rehearse(lab.Config, standbys, _ => null);
+        Assert.True(verdict.Winner == "pg03", string.Join("; ", verdict.Candidates.SelectMany(candidate => candidate.Reasons)));
         await lab.UntilHealthyAsync();
 
         await lab.PowerOffAsync("pg01");
