@@ -17,6 +17,9 @@ internal sealed record SideServerAccess(IReadOnlyDictionary<string, string> Sett
         {
             // archive_command is empty.
             (values["archive_mode"], values["default_transaction_read_only"]) = ("on", "on");
+
+            // The standbys take their base backups concurrently, and the checkpoint of one can invalidate the new slot of another.
+            values["wal_keep_size"] = "4GB";
         }
 
         if (await settings.ReadConfiguredAsync("ssl", cancellationToken) == "on")

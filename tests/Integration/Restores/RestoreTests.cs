@@ -20,6 +20,7 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
         var side = await lab.RestoreAsync(before, sideServer: true);
         Assert.Equal(backup.Label, side.Server!.Label);
         Assert.Equal("2000", await lab.AskAsync(side.Server.Port, "SELECT count(*) FROM orders"));
+        Assert.Equal("4GB", await lab.AskAsync(side.Server.Port, "SHOW wal_keep_size"));
         Assert.Equal("True", await lab.WriteAsync("SELECT to_regclass('orders') IS NULL"));
         Assert.Equal(Reason.LockHeld, (await lab.PlanAsync("latest")).Plan.Refusal?.Reason);
 
@@ -30,6 +31,7 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
         Assert.Matches("^pg0. is ready; pg0. is ready$", report.Steps.Single(step => step.Name == "prepare").Detail);
         await lab.WaitUntilSoundAsync();
         await lab.UntilAllAsync("SELECT count(*) FROM orders", "2000");
+        await lab.UntilAllAsync("SELECT current_setting('wal_keep_size') = '4GB'", "False");
         Assert.Contains(await lab.ReadPublicTextsAsync(), log => log.Contains("Using the copy of the side", StringComparison.Ordinal));
         await lab.WriteThroughAsync("app");
         await lab.UntilNoRequestAsync();
