@@ -17,6 +17,8 @@ internal static class GrpcFailure
     {
         // What broke a connection stands innermost; what is around it says that something did.
         RpcException { Status.DebugException: { } cause } unanswered when unanswered.IsUnreachable() => cause.GetBaseException().Message,
+        RpcException { StatusCode: StatusCode.Cancelled } call when call.Status.DebugException?.GetBaseException() is TimeoutException =>
+            "the connection attempt timed out",
         RpcException { Status.Detail: "" } silent => silent.StatusCode.ToString(),
         RpcException answer => answer.Status.Detail,
         _ => failure.Message,

@@ -32,6 +32,19 @@ public sealed class ConnectionTests
         Assert.Equal((status, "gehalten von pg01 – für 5 s", reason), (error.StatusCode, error.Status.Detail, GrpcReason.Find(error)));
     }
 
+    [Fact]
+    public async Task A_handshake_without_a_response_is_described_as_a_timeout()
+    {
+        using var silent = new TcpListener(IPAddress.Loopback, 0);
+        silent.Start();
+        using var channel = GrpcConnection.Open(
+            new Uri($"https://{silent.LocalEndpoint}"), new() { ConnectTimeout = TimeSpan.FromMilliseconds(200) });
+
+        var error = await MigrateAsync(channel);
+
+        Assert.True(error.Describe() == "the connection attempt timed out", $"{error.Describe()}: {error}");
+    }
+
     [Theory]
     [InlineData("Remove /srv/données,\nthen try again.")]
     [InlineData(null)]
