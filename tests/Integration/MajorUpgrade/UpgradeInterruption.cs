@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
@@ -34,21 +35,36 @@ internal static class UpgradeInterruption
         await lab.CompleteUpgradeAsync();
     }
 
-    private static async Task<bool> IsUpgradedAsync(MajorLab lab) =>
-        (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Upgrade?.RunsNewVersion == true;
+    /// <summary>Starts an upgrade on the command line, and returns when it announces the step.</summary>
+    internal static async Task<Process> StartClientAsync(MajorLab lab, string step)
+    {
+        var client = lab.StartCommandLine("major-upgrade", "start", "--to", $"{lab.New}", "--skip-rehearsal", "--yes");
+        for (var seen = ""; !seen.Contains($"\n{step}:", StringComparison.Ordinal);)
+        {
+            seen += "\n" + (await client.StandardError.ReadLineAsync(Token) ?? throw new InvalidOperationException(seen));
+        }
+
+        return client;
+    }
+
+    /// <summary>The agents end only the pause of an upgrade that etcd has recorded.</summary>
+    internal static Task UntilPauseExpiresAsync(MajorLab lab) => Poll.UntilAsync(
+        "the pause has expired", async () => (await lab.Cluster.GetPoolersAsync(Token)).All(pooler => pooler.State == PoolerState.Active),
+        lab.Config.Failover.PauseExpiry);
+
+    internal static async Task<UpgradeRecord?> ReadRecordAsync(MajorLab lab) =>
+        (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Upgrade;
+
+    private static async Task<bool> IsUpgradedAsync(MajorLab lab) => await ReadRecordAsync(lab) is { RunsNewVersion: true };
 
     private static async Task InterruptAsync(MajorLab lab, string victim, string step)
     {
         var primary = await lab.PrimaryAsync();
         var node = victim == "standby" ? lab.Names.First(name => name != primary) : primary;
+        var previous = await ReadRecordAsync(lab);
         await lab.UnderWritersAsync(async () =>
         {
-            using var client = lab.StartCommandLine("major-upgrade", "start", "--to", $"{lab.New}", "--skip-rehearsal", "--yes");
-            for (var seen = ""; !seen.Contains($"\n{step}:", StringComparison.Ordinal);)
-            {
-                seen += "\n" + (await client.StandardError.ReadLineAsync(Token) ?? throw new InvalidOperationException(seen));
-            }
-
+            using var client = await StartClientAsync(lab, step);
             await Poll.UntilAsync("pg_upgrade runs the new server", () =>
                 step != "upgrade" || File.Exists($"{lab.DataOf(primary)}.pgcluster-upgrade/data/postmaster.pid"));
             await (victim switch
@@ -61,6 +77,10 @@ internal static class UpgradeInterruption
             });
             await client.WaitForExitAsync(Token).WaitAsync(BackupLab.Patience, Token);
             await lab.UntilHealthyAsync();
+            if (victim == "client" && (await ReadRecordAsync(lab))?.Id == previous?.Id)
+            {
+                await UntilPauseExpiresAsync(lab);
+            }
         }, allowsErrors: victim != "client", writers: 2);
 
         await lab.UntilNoRequestAsync();
