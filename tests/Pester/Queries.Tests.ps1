@@ -74,8 +74,10 @@ Describe 'Invoke-PgQuery' -Tag Cluster {
 Describe 'Sessions' -Tag Cluster {
     BeforeAll {
         function Wait-Activity([string] $Query) {
-            Wait-Until { ($script:found = Get-PgActivity | Where-Object Query -Like $Query) } $Query
-            $found
+            Wait-Until { Get-PgActivity | Where-Object Query -Like $Query } $Query
+
+            # That listing may have read the pooler before the transaction began.
+            Get-PgActivity | Where-Object Query -Like $Query
         }
     }
 
