@@ -41,7 +41,9 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             .Select(n => n.Name)];
 
         LockStep();
-        RecheckStep(RecheckNodesAsync);
+
+        // The step observes every node and may have to repeat that. A host that is down uses up the timeout each time.
+        RecheckStep(RecheckNodesAsync, extraTime: Options.HealthCheckTimeout * 2);
         WaitStep();
         if (!isPgcm)
         {

@@ -92,9 +92,24 @@ public sealed class PacemakerFailoverRunTests
         await _agents["pg03"].DidNotReceiveWithAnyArgs().ClearMoveAsync(Token);
     }
 
-    private async Task<OperationReport> RunAsync()
+    [Fact]
+    public async Task An_unresponsive_node_that_the_plan_skips_does_not_fail_the_recheck()
     {
-        var request = new FailoverRequest();
+        var unresponsive = Substitute.For<INodeAgent>();
+        unresponsive.GetStatusAsync(Token)
+            .ReturnsForAnyArgs(c => new TaskCompletionSource<NodeReport>().Task.WaitAsync(c.ArgAt<CancellationToken>(0)));
+        _peers.Node("pg02").Returns(unresponsive);
+        _agents["pg03"].WaitForPromotionAsync(default!, default!, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "the promotion timed out"));
+
+        var report = await RunAsync(force: true);
+
+        Assert.True(report.Steps.Single(s => s.Name == "recheck").Succeeded, report.Error);
+    }
+
+    private async Task<OperationReport> RunAsync(bool force = false)
+    {
+        var request = new FailoverRequest { Force = force };
         var manager = new PacemakerManager(name => _agents[name]);
         var operation = FailoverOperation.For(new(_store, _peers, _config, TimeProvider.System, manager), request);
         var plan = await operation.PlanAsync(Token);

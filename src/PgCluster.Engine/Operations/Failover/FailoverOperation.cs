@@ -78,12 +78,13 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     protected abstract void AddSteps(ClusterView view, string target);
 
-    protected void RecheckStep(StepAction recheckNodes) =>
-        Step("recheck", "verify that the cluster has not changed since planning", null, Options.HealthCheckTimeout, Guarded(async ct =>
-        {
-            await RecheckAsync(ct);
-            return await recheckNodes(ct);
-        }));
+    protected void RecheckStep(StepAction recheckNodes, TimeSpan extraTime = default) =>
+        Step("recheck", "verify that the cluster has not changed since planning", null, Options.HealthCheckTimeout + extraTime,
+            Guarded(async ct =>
+            {
+                await RecheckAsync(ct);
+                return await recheckNodes(ct);
+            }));
 
     protected void WaitStep() =>
         Step(StepNames.Wait, "wait for sessions that would block the pause (other clients are served)", _toPause,
