@@ -133,6 +133,40 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     }
 
     [Fact]
+    public async Task A_forced_failover_succeeds_while_the_host_of_the_asynchronous_standby_is_frozen()
+    {
+        await cluster.WaitUntilSoundAsync();
+        var frozen = (await cluster.Cluster.GetNodesAsync(Token))
+            .Single(n => n is { Role: NodeRole.Standby, SyncState: not SyncState.Sync }).Name;
+
+        // Every request to a frozen host times out. A request to a host without power may fail sooner.
+        await cluster.Hosts.Host(frozen).FreezeAsync(Token);
+        try
+        {
+            await cluster.WaitUntilSaidAsync(
+                $"Pacemaker reports {frozen} as offline", c => c is { Name: "MemberOnline", Status: CheckStatus.Failed });
+            var request = new FailoverRequest { Force = true };
+            IOperation failover = null!;
+            await PacemakerCluster.WaitUntilAsync(
+                "the synchronous standby can be promoted",
+                async () => (failover = await cluster.Cluster.PrepareAsync(request, Token)).Plan.Steps.Count > 0);
+
+            var report = await failover.RunAsync(null, Token);
+
+            Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Outcome}: {report.Error}");
+            Assert.Equal(failover.Plan.To, await cluster.PrimaryAsync());
+            await AssertServedByAsync(failover.Plan.To!, without: frozen);
+        }
+        finally
+        {
+            await cluster.Hosts.Host(frozen).PowerOffAsync(Token);
+            await cluster.Hosts.BootAsync(frozen, Token);
+        }
+
+        await cluster.WaitUntilSoundAsync();
+    }
+
+    [Fact]
     public async Task A_host_of_the_primary_that_is_lost_is_replaced_by_Pacemaker_and_the_poolers_follow()
     {
         await cluster.WaitUntilSoundAsync();
