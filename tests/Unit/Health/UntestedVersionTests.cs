@@ -33,7 +33,7 @@ public sealed class UntestedVersionTests
     [MemberData(nameof(Versions))]
     public async Task The_agent_logs_it_once(string? version, bool warns)
     {
-        var (server, log) = (Substitute.For<IPostgresServer>(), new RecordingLogger<UntestedVersionTests>());
+        var (server, log) = (ServerSubstitute.Create(), new RecordingLogger<UntestedVersionTests>());
         var status = new PostgresStatus { Role = NodeRole.Primary, State = NodeState.Running, ServerVersion = version };
         server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(status, status with { ServerVersion = null }, status);
         using var agent = new Agent(CheckupTests.Sound.Config, server, log);

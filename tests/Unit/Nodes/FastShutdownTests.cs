@@ -13,7 +13,7 @@ public sealed class FastShutdownTests
     [Fact]
     public async Task The_timeout_counts_from_the_last_write_of_the_checkpointer()
     {
-        var (time, server) = (new FakeTimeProvider(), Substitute.For<IPostgresServer>());
+        var (time, server) = (new FakeTimeProvider(), ServerSubstitute.Create());
         var began = time.GetTimestamp();
         server.Process.ReadCheckpointProgress()
             .Returns(_ => TimeSpan.FromTicks(Math.Min(time.GetElapsedTime(began).Ticks, Patience.Ticks * 3)).ToString());

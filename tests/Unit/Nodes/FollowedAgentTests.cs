@@ -27,7 +27,7 @@ public sealed class FollowedAgentTests : IAsyncDisposable
 
     public FollowedAgentTests()
     {
-        var server = Substitute.For<IPostgresServer>();
+        var server = ServerSubstitute.Create();
         server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(new PostgresStatus { State = NodeState.Stopped });
         _store.ListAsync(Arg.Any<string>(), Arg.Any<CancellationToken>()).Returns(new StoreRange([], 1));
         _store.GetAsync(Arg.Any<string>(), Arg.Any<CancellationToken>()).Returns((StoreEntry?)null);

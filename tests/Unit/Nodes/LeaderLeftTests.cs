@@ -35,7 +35,7 @@ public sealed class LeaderLeftTests
         };
         var (changes, watching) = (Channel.CreateUnbounded<StoreEvent>(), new TaskCompletionSource<IStoreWatch>());
         var (watch, store, server, peers) =
-            (Substitute.For<IStoreWatch>(), StoreSubstitute.Create(), Substitute.For<IPostgresServer>(), Substitute.For<IClusterPeers>());
+            (Substitute.For<IStoreWatch>(), StoreSubstitute.Create(), ServerSubstitute.Create(), Substitute.For<IClusterPeers>());
         watch.ReadAllAsync(Token).ReturnsForAnyArgs(c => changes.Reader.ReadAllAsync(c.Arg<CancellationToken>()));
         store.GetAsync(default!, Token).ReturnsForAnyArgs(
             c => keys.TryGetValue(c.Arg<string>(), out var value) ? new StoreEntry(c.Arg<string>(), value, 1, 1, 1) : null);

@@ -32,7 +32,7 @@ public sealed class NodeCommandsTests : IAsyncDisposable
 
     private readonly FakeTimeProvider _time = new();
     private readonly FakeLeaderStore _store;
-    private readonly IPostgresServer _server = Substitute.For<IPostgresServer>();
+    private readonly IPostgresServer _server = ServerSubstitute.Create();
     private readonly NodeSupervisor _agent;
 
     public NodeCommandsTests()

@@ -16,7 +16,7 @@ namespace PgCluster.Tests.Unit.Nodes;
 /// <summary>The agent of pg01 over a store in memory and a server that only says what it was told to do.</summary>
 public sealed class NodeSupervisorTests : IAsyncDisposable
 {
-    private readonly IPostgresServer _server = Substitute.For<IPostgresServer>();
+    private readonly IPostgresServer _server = ServerSubstitute.Create();
     private readonly IClusterStore _store = StoreSubstitute.Create();
     private readonly FakeGuard _guard = new(TimeProvider.System);
     private readonly ConcurrentDictionary<string, string> _keys = new(StringComparer.Ordinal);

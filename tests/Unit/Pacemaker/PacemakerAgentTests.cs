@@ -19,7 +19,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     private static readonly UpstreamAddress Primary = new("pg02", "10.0.0.2", 5432);
 
     private readonly IPacemaker _pacemaker = Substitute.For<IPacemaker>();
-    private readonly IPostgresServer _server = Substitute.For<IPostgresServer>();
+    private readonly IPostgresServer _server = ServerSubstitute.Create();
     private readonly IServerProbe _servers = Substitute.For<IServerProbe>();
     private readonly IClusterStore _store = StoreSubstitute.Create();
     private readonly RecordingLogger<PacemakerSupervisor> _log = new();

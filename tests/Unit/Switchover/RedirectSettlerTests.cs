@@ -16,7 +16,7 @@ public sealed class RedirectSettlerTests
         Guid.Parse("11111111-2222-3333-4444-555555555555"), RedirectState.Pending, "db.new", 5432, "orders", "orders");
 
     private readonly FakeTimeProvider _time = new();
-    private readonly IPostgresServer _server = Substitute.For<IPostgresServer>();
+    private readonly IPostgresServer _server = ServerSubstitute.Create();
     private readonly IClusterStore _store = Substitute.For<IClusterStore>();
     private readonly List<(StoreCondition Condition, StoreOperation Operation)> _written = [];
     private readonly RedirectSettler _settler;
