@@ -42,6 +42,13 @@ Describe 'Invoke-PgQuery' -Tag Cluster {
         (Invoke-PgQuery 'SELECT unnest(@list::text[]) AS v WHERE now() > @time' @{ list = 'a"', 'b\'; time = (Get-Date).AddHours(-1) }).v | Should -Be 'a"', 'b\'
     }
 
+    It 'refuses a parameter without a value before any statement runs' {
+        Invoke-PgQuery 'CREATE TABLE customer AS SELECT generate_series(1, 100) AS id'
+        { Invoke-PgQuery 'DELETE FROM customer WHERE id = @id' @{ customerId = 5 } } | Should -Throw -ErrorId 'InvalidArgument,*'
+        { Invoke-PgQuery 'BEGIN; DELETE FROM customer; COMMIT; SELECT @id' } | Should -Throw -ErrorId 'InvalidArgument,*'
+        (Invoke-PgQuery 'SELECT count(*) AS n FROM customer').n | Should -Be 100
+    }
+
     It 'runs several statements in one transaction, each with its own parameters' {
         Invoke-PgQuery 'CREATE FUNCTION twice(int) RETURNS int BEGIN ATOMIC SELECT 0; SELECT CASE WHEN true THEN 2 * $1 END; END'
         (Invoke-PgQuery 'LOCK ledger; SELECT twice($2) AS v; SELECT $1 AS v' 1, 2).v | Should -Be 4, 1

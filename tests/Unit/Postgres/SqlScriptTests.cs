@@ -10,7 +10,7 @@ public sealed class SqlScriptTests
     [InlineData("SELECT 'it''s; @a', \"x;\", E'\\';', '\\'")]
     [InlineData("DO $x$ BEGIN PERFORM $$;$$; END $x$")]
     [InlineData("SELECT /* a /* nested; */ comment; */ 1 -- ;\r\n + a$b$")]
-    [InlineData("SELECT x <@a, y @@b, @c")]
+    [InlineData("SELECT x <@a, y @@b, @ c, @5, z @> w")]
     [InlineData("(SELECT 1)")]
     [InlineData("CREATE RULE r AS ON INSERT TO t DO (SELECT 1; SELECT 2)")]
     [InlineData("create function f() returns int begin atomic select case when true then 1 end; select 2; end")]
@@ -30,6 +30,11 @@ public sealed class SqlScriptTests
         SqlScript.Parse("begin; SELECT @b, @a, @b; SELECT @a; end", Values).Select(s => $"{s.Text}:{string.Join(',', s.Values)}"));
 
     [Theory]
+    [InlineData("DELETE FROM t WHERE id = @id", "@id")]
+    [InlineData("SELECT @a; DELETE FROM t WHERE id=@_id", "@_id")]
+    [InlineData("UPDATE t SET x = $1 WHERE id = @b", "$1")]
+    [InlineData("DO $$ BEGIN DELETE FROM t WHERE a = @a; END $$", "@a")]
+    [InlineData("CREATE PROCEDURE p() BEGIN ATOMIC DELETE FROM t WHERE a = @a; END", "@a")]
     [InlineData("start transaction; DELETE FROM t", "open")]
     [InlineData("BEGIN; SAVEPOINT s; ROLLBACK TO s", "open")]
     [InlineData("BEGIN; COMMIT AND CHAIN; DELETE FROM t", "open")]

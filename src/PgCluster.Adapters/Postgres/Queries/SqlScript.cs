@@ -43,6 +43,7 @@ internal static partial class SqlScript
     {
         var (text, used, words) = (new StringBuilder(), new List<string>(), new List<string>());
         var (parentheses, blocks, isEmpty) = (0, 0, true);
+        var hasNames = parameters.Keys.Any(IsNamedParameter);
         foreach (Match token in Token().Matches(sql))
         {
             if (token.Length == 0 || (token.Value == ";" && parentheses <= 0 && blocks == 0))
@@ -70,9 +71,36 @@ internal static partial class SqlScript
                 };
             }
 
-            text.Append(parameters.ContainsKey(token.Value) && blocks == 0 ? Placeholder(token.Value, used) : token.Value);
+            if (parameters.ContainsKey(token.Value) && blocks == 0)
+            {
+                text.Append(Placeholder(token.Value, used));
+                continue;
+            }
+
+            // PostgreSQL would read @id as the absolute value of the column id, and $1 as the first named parameter.
+            var unbound = token.Value switch
+            {
+                ['$', >= '0' and <= '9', ..] when hasNames && words is not ["CREATE" or "PREPARE", ..] => token.Value,
+                ['$', ..] when hasNames && words is ["DO", ..] =>
+                    Token().Matches(token.Value[token.Groups["tag"].Length..]).Select(part => part.Value).FirstOrDefault(IsNamedParameter),
+                _ => IsNamedParameter(token.Value) ? token.Value : null,
+            };
+            text.Append(unbound is null ? token.Value : throw NoValue(unbound, parameters));
         }
     }
+
+    private static bool IsNamedParameter(string token) => token is ['@', not (>= '0' and <= '9'), ..];
+
+    private static PgClusterException NoValue(string name, IReadOnlyDictionary<string, object?> parameters) => parameters.ContainsKey(name)
+        ? new(Reason.InvalidArgument, $"the parameter {name} cannot be used in the body of a function or of a DO block")
+        {
+            Remedy = "use it in an ordinary statement",
+        }
+        : new(Reason.InvalidArgument,
+            $"the parameter {name} has no value (given: {string.Join(", ", parameters.Keys.DefaultIfEmpty("none"))})")
+        {
+            Remedy = "add it to -Parameter; if @ is an operator, write a space after it",
+        };
 
     private static string Placeholder(string name, List<string> used)
     {
