@@ -39,11 +39,13 @@ function Wait-Healthy($Clusters) {
     }
 }
 
-# A cluster that several patterns match belongs to the first of their waves.
-$seen = [Collections.Generic.HashSet[string]]::new()
+# A cluster that several patterns match belongs to the first of their waves. Get-PgCluster returns each cluster once, in input order.
+$planned = @()
 $waves = foreach ($names in $Wave) {
     $matched = foreach ($name in -split $names) { (Get-PgCluster $name) ?? $(throw "No cluster matches '$name'.") }
-    @{ Clusters = @($matched | Where-Object { $seen.Add($_.ConfigFile) }) }
+    $new = @($planned + $matched | Get-PgCluster | Select-Object -Skip $planned.Count)
+    $planned += $new
+    @{ Clusters = $new }
 }
 
 $module, $work = (Join-Path (Get-Module PgCluster).ModuleBase PgCluster.psd1), "$ScriptBlock"

@@ -39,6 +39,22 @@ Describe 'With two clusters' -Tag Cluster {
         (Get-PgCluster $b).SuspendedNodes | Should -BeNullOrEmpty
     }
 
+    It 'a time that is null is refused, and the operation does not run now' {
+        { Restart-PgClusterNode $standby -At @{}.Window -Reason $why -Confirm:$false } | Should -Throw -ErrorId 'InvalidArgument,*'
+        { Invoke-PgFailover -Cluster $b -At $null -Reason $why -Confirm:$false } | Should -Throw -ErrorId 'InvalidArgument,*'
+        { Suspend-PgClusterNode $standby $why -For (& {}) -Force } | Should -Throw -ErrorId 'InvalidArgument,*'
+        Get-Change $b | Should -BeNullOrEmpty
+    }
+
+    It 'a cluster with two files is returned once' {
+        $folder = New-Item -ItemType Directory "$TestDrive/pgcluster"
+        Copy-Item $playground.ConfigFile "$folder/$b.toml"
+        $before, $env:XDG_CONFIG_HOME = $env:XDG_CONFIG_HOME, $TestDrive
+        try { (Get-PgCluster "$b*").Name | Should -Be $b }
+        finally { $env:XDG_CONFIG_HOME = $before }
+        ($playground, $other, (Get-PgCluster -ConfigFile "$folder/$b.toml") | Get-PgCluster).Name | Should -Be $b, $a
+    }
+
     It 'a piped candidate is promoted in its own cluster' {
         $null = (Test-PgFailover -Detailed -Connection $b).Candidates | Where-Object Eligible | Invoke-PgFailover -Reason $why -Confirm:$false
         (Get-PgCluster $b).Primary | Should -Be $standby.Name

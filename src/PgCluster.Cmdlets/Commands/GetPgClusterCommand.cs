@@ -51,7 +51,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     {
         if (Name is null)
         {
-            _chosen.Add(Session);
+            Choose(Session);
             return;
         }
 
@@ -59,11 +59,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
         {
             try
             {
-                var session = open();
-                if (!_chosen.Exists(s => s.ConfigFile == session.ConfigFile && s.Cluster == session.Cluster))
-                {
-                    _chosen.Add(session);
-                }
+                Choose(open());
             }
             catch (PgClusterException e)
             {
@@ -112,6 +108,14 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
             : found.OrderByDescending(Trouble).ThenBy(c => c.Name, StringComparer.OrdinalIgnoreCase))
         {
             await pipeline.WriteAsync(cluster);
+        }
+    }
+
+    private void Choose(PgClusterSession session)
+    {
+        if (!_chosen.Exists(session.IsSameCluster))
+        {
+            _chosen.Add(session);
         }
     }
 

@@ -19,6 +19,7 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
     /// <summary>The values of the parameters: a hashtable for <c>@name</c>, or a list for <c>$1</c>, <c>$2</c> and so on.</summary>
     [Parameter(Position = 1)]
     [Alias("SqlParameter")]
+    [AllowNull]
     public object?[]? Parameter { get; set; }
 
     /// <summary>The nodes on which to run the SQL, one after another. The default is the primary.</summary>

@@ -43,6 +43,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
 
     /// <summary>Further options of <c>[backup]</c>, such as <c>s3_endpoint</c>. Their files are copied from this machine.</summary>
     [Parameter(ParameterSetName = "New")]
+    [AllowNull]
     public IDictionary? BackupOption { get; set; }
 
     /// <summary>Restores the repository's newest backup and all archived WAL, after the loss of all hosts.</summary>

@@ -56,6 +56,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
     [Parameter]
     [Alias("Option")]
     [ArgumentCompleter(typeof(OptionCompleter))]
+    [AllowNull]
     public Hashtable? Setting { get; set; }
 
     /// <summary>The maximum number of seconds to wait until all processes respond. The default is 60, or 240 with Pacemaker.</summary>

@@ -55,8 +55,14 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     protected virtual ValueTask CloseAsync() => ValueTask.CompletedTask;
 
     /// <inheritdoc/>
-    protected sealed override void BeginProcessing() =>
-        Run(Verdict is { } verdict ? verdict.Begin + (Action)PrepareBegin : PrepareBegin, BeginAsync);
+    protected sealed override void BeginProcessing() => Run(
+        () =>
+        {
+            RefuseNullArguments();
+            Verdict?.Begin();
+            PrepareBegin();
+        },
+        BeginAsync);
 
     /// <inheritdoc/>
     protected sealed override void ProcessRecord() => Run(PrepareProcess, ProcessAsync);
@@ -118,6 +124,18 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         else
         {
             ThrowTerminatingError(error.For(this));
+        }
+    }
+
+    /// <summary>A null usually comes from a failed lookup. Treating it as omitted would change what is done, or when.</summary>
+    private void RefuseNullArguments()
+    {
+        foreach (var (name, value) in MyInvocation.BoundParameters)
+        {
+            if (!IsQuery && value is null && GetType().GetProperty(name)?.IsDefined(typeof(AllowNullAttribute), inherit: true) == false)
+            {
+                throw new PgClusterException(Reason.InvalidArgument, $"-{name} is null") { Remedy = $"specify a value, or omit -{name}" };
+            }
         }
     }
 

@@ -31,6 +31,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     [Parameter(ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [SessionFromName(OpensKnownClusters = true)]
     [ArgumentCompleter(typeof(SessionCompleter))]
+    [AllowNull]
     public PgClusterSession? Connection { get; set; }
 
     /// <summary>
