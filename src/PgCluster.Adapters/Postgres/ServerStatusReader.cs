@@ -12,6 +12,9 @@ internal sealed class ServerStatusReader(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerArchive archive, StandbyRestart restart,
     BaseBackupObstacles obstacles, UnreplayedWal unreplayed)
 {
+    // Each report is written to etcd, and a history grows with every failover.
+    private const int ReportedAncestors = 4;
+
     private readonly CollationWatch _collations = new(server.Time);
     private readonly ProgramWatch _program = new(server.Time);
     private readonly LoginProbe _login = new(server);
@@ -70,6 +73,7 @@ internal sealed class ServerStatusReader(
             return status with
             {
                 Restoring = server.IsRestoring(),
+                Ancestors = ReadAncestors(status.Timeline),
                 PendingSettings = _program.Read(postmaster.Pid, status.ServerVersion, server.Owner) is { } program
                     ? [.. status.PendingSettings, program]
                     : status.PendingSettings,
@@ -115,6 +119,9 @@ internal sealed class ServerStatusReader(
 
             // A base backup carries its source's pg_control: it has never run, let alone crashed.
             var isFreshBackup = !control.IsClean && File.Exists(server.InData("backup_label"));
+            var timeline = server.RoleOnDisk() == NodeRole.Primary
+                ? LocalWal.NewestTimeline(server.Options.DataDirectory, control.Timeline)
+                : control.Timeline;
             return status with
             {
                 State = control.IsClean || isFreshBackup ? NodeState.Stopped : NodeState.Crashed,
@@ -123,9 +130,8 @@ internal sealed class ServerStatusReader(
                 Deposed = server.IsDeposed(),
                 HalfRewound = server.Rewinding().Phase != RewindPhase.None,
                 Restoring = server.IsRestoring(),
-                Timeline = server.RoleOnDisk() == NodeRole.Primary
-                    ? LocalWal.NewestTimeline(server.Options.DataDirectory, control.Timeline)
-                    : control.Timeline,
+                Timeline = timeline,
+                Ancestors = ReadAncestors(timeline),
                 Lsn = control.CheckpointLsn,
                 SystemIdentifier = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
                 ServerVersion = PostgresBinaries.ReadMajor(server.Options.DataDirectory)?.ToString(CultureInfo.InvariantCulture),
@@ -151,6 +157,18 @@ internal sealed class ServerStatusReader(
         catch (PgClusterException)
         {
             return status;
+        }
+    }
+
+    private TimelineSwitch[]? ReadAncestors(int timeline)
+    {
+        try
+        {
+            return [.. LocalWal.ReadHistory(server.InData("pg_wal"), timeline).Switches.TakeLast(ReportedAncestors)];
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            return null;
         }
     }
 

@@ -67,6 +67,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             LeaderStreams = report?.Postgres is { State: NodeState.Running or NodeState.NotStreaming, Restoring: false },
             LeaderSlots = report?.Postgres.Slots ?? [],
             LastLeader = state.IsReleased ? null : state.LastLeader,
+            RecordsAreOutdated = node.Records.IsOutdated,
             IsBeingReleased = state is { IsReleased: true, Cluster: not null } && !node.IsReleased,
             OwnPolicy = leader?.Node == node.Self.Name ? state.Synchronous : null,
             PublishedNode = PrimaryAddress.TryParse(state.Published?.Value, out var address)

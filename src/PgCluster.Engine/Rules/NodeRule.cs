@@ -168,6 +168,9 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>The last leader; null when the cluster never had one.</summary>
     public LastLeader? LastLeader { get; init; }
 
+    /// <inheritdoc cref="CommitQuorum.RecordsAreOutdated"/>
+    public bool RecordsAreOutdated { get; init; }
+
     /// <summary>The recorded synchronous policy while the leader key names this node; null otherwise.</summary>
     public SynchronousPolicyRecord? OwnPolicy { get; init; }
 
@@ -242,12 +245,15 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     public bool IsBeingFenced => OperationFences && Decision!.From == Self;
 
     /// <summary>
-    /// True when etcd names another node as leader, as promoted, or as last leader, and this server has no later timeline.
+    /// True when etcd names another node as leader, as promoted, or as last leader, and this server does not continue its WAL.
     /// </summary>
     public bool IsSuperseded =>
         (Leader is { } leader && leader.Node != Self)
         || (Decision is { State: DecisionState.Promoted } decided && decided.Target != Self && decided.Timeline > Server.Timeline)
-        || (Leader is null && LastLeader is { } last && last.Node != Self && last.Timeline >= Server.Timeline);
+        || (Leader is null && LastLeader is { } last && last.Node != Self && (last.Timeline >= Server.Timeline || HasForked));
+
+    /// <summary>A restore forks the history on an operator's request.</summary>
+    private bool HasForked => !RecordsAreOutdated && Restore?.IsPending(LastLeader) != true && Lineage.HasForked(Server, LastLeader);
 }
 
 /// <summary>

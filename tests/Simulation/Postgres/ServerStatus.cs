@@ -22,6 +22,7 @@ internal static class ServerStatus
             Role = isPrimary ? NodeRole.Primary : NodeRole.Standby,
             PostmasterPid = postmaster.Pid,
             Timeline = files.Wal.Timeline,
+            Ancestors = files.Wal.History.Switches,
             Lsn = files.Wal.End,
             FlushLsn = isPrimary ? files.Wal.End : null,
             ReplayLsn = isPrimary ? null : postmaster.Receiver.Replayed.End,
@@ -66,6 +67,7 @@ internal static class ServerStatus
             HalfRewound = files.IsHalfRewound,
             Restoring = files.Signal == Signal.Recovery,
             Timeline = isPrimary ? files.Wal.Timeline : files.Checkpoint.Timeline,
+            Ancestors = (isPrimary ? files.Wal : files.Checkpoint).History.Switches,
             Lsn = files.Checkpoint.Start,
             Evidence = postmaster is null ? "no postmaster runs" : "the postmaster does not answer",
         };

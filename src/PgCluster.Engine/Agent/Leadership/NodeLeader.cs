@@ -20,7 +20,10 @@ internal sealed class NodeLeader(
     public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
         var state = await node.ReadStateAsync(cancellationToken);
-        var request = new LeaseRequest(node.Self.Name, LeaseClaim.Resumption, status, state) { MissingWal = null };
+        var request = new LeaseRequest(node.Self.Name, LeaseClaim.Resumption, status, state)
+        {
+            MissingWal = null, RecordsAreOutdated = node.Records.IsOutdated,
+        };
         if (status is { Role: NodeRole.Primary, PostmasterPid: 0 } && LeaseAdmission.Decide(request).Refusal is null)
         {
             // An objection alerts the operator, so the WAL is compared only if nothing else prevents the start.

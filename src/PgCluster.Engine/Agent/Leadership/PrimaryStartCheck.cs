@@ -80,6 +80,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
 
     private string? Compare(PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others, string? doubt = null)
     {
+        others = PrimaryStartRule.WithoutForks([.. others], last, node.Records.IsOutdated);
         var lack = PrimaryStartRule.Objection(node.Self.Name, server, last, others, lsn => directory.WalReaches(server.Timeline, lsn));
         if ((lack ?? doubt) is not { } objection)
         {

@@ -43,7 +43,8 @@ internal static class ElectionRule
             return null;
         }
 
-        var verdict = Count(WithStandbys(situation, vote => vote with { Timeline = most.Timeline, Lsn = most.Lsn }));
+        var verdict = Count(
+            WithStandbys(situation, vote => vote with { Timeline = most.Timeline, Ancestors = most.Ancestors, Lsn = most.Lsn }));
         return verdict.Winner is null
             ? null
             : verdict with { Source = source, Evidence = $"{verdict.Evidence} (after it fetches the remaining WAL from {source.Name})" };

@@ -98,5 +98,6 @@ internal sealed class LeaseAdmission
         Leader = r.State.Leader,
         LastLeader = r.State.LastLeader,
         Decision = r.State.Operation,
+        RecordsAreOutdated = r.RecordsAreOutdated,
     };
 }

@@ -43,6 +43,9 @@ internal sealed record LeaseRequest(string Node, LeaseClaim Claim, PostgresStatu
     /// <summary>True while this node has promised the last leader not to replace it.</summary>
     public bool IsPromised { get; init; }
 
+    /// <inheritdoc cref="CommitQuorum.RecordsAreOutdated"/>
+    public bool RecordsAreOutdated { get; init; }
+
     /// <summary>A node's evidence that the last leader's server is still running; null if there is none.</summary>
     public string? LastLeaderSighting { get; init; }
 

@@ -32,6 +32,12 @@ internal static class PrimaryStartRule
             position.IsAheadOf(WalPosition.Of(server)) && (position.Timeline > server.Timeline || !walReaches(position.Lsn));
     }
 
+    /// <summary>The reports that can show newer WAL. Where histories have forked, the recorded leader's history counts.</summary>
+    public static IEnumerable<NodeReport> WithoutForks(IReadOnlyList<NodeReport> reports, LastLeader? last, bool recordsAreOutdated) =>
+        recordsAreOutdated || reports.Any(r => r.RecordsAreOutdated == true)
+            ? reports
+            : reports.Where(r => r.Name == last?.Node || !Lineage.HasForked(r.Postgres, last));
+
     /// <summary>
     /// After etcd was reverted, any node may have been the leader since. Objects when a node has not reported its position.
     /// </summary>

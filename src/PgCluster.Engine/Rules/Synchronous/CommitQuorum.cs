@@ -58,6 +58,11 @@ internal sealed class CommitQuorum(
             return Doubt($"etcd has no record of the synchronous standbys of {last?.Node ?? "the last primary"}");
         }
 
+        if (!RecordsAreOutdated && Lineage.HasForked(server, last))
+        {
+            return Doubt($"the timeline of {candidate} branched off before {last!.Flushed}, which {last.Node} had flushed");
+        }
+
         var position = WalPosition.Of(server);
         var known = new[] { recorded.Timeline, last?.Timeline ?? 0, last?.ReplacedTimeline ?? 0 }.Max();
         if (RecordsAreOutdated || Others(candidate, server).Select(n => n.Server).Append(server).Any(s => s?.Timeline > known))

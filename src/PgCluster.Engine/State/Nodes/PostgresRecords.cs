@@ -36,6 +36,9 @@ internal sealed partial record PostgresStatus
     /// <summary>Timeline written or received; from pg_control when down; 0 when unknown.</summary>
     public int Timeline { get; init; }
 
+    /// <summary>The latest entries of that timeline's history, oldest first; null when unknown, as from an agent before 0.4.0.</summary>
+    public IReadOnlyList<TimelineSwitch>? Ancestors { get; init; }
+
     /// <summary>Write position of a primary, receive position of a standby; the latest checkpoint when down.</summary>
     public Lsn? Lsn { get; init; }
 

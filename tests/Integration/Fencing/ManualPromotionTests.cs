@@ -1,0 +1,68 @@
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
+using PgCluster.Tests.Integration.Backups;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Fencing;
+
+/// <summary>An operator promotes pg02 while its agent is stopped. The leader, pg01, continues to commit.</summary>
+[Trait("Run", "all")]
+public sealed class ManualPromotionTests
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task The_recorded_leader_resumes_with_its_commits_after_a_crash_and_after_a_power_cut()
+    {
+        await using var lab = await PrivateLab.StartAsync(2);
+        await ForkAsync(lab);
+
+        await lab.EndPostmasterAsync("pg01", UnixSignal.Kill);
+        await AssertResumedAsync(lab);
+
+        await lab.PowerOffAsync("pg01", "pg02");
+        await lab.UntilNoLeaderAsync();
+        await lab.PowerOnAsync("pg02", "pg01");
+        await AssertResumedAsync(lab);
+    }
+
+    [Fact]
+    public async Task The_promoted_node_replaces_a_lost_leader_only_with_the_operators_consent_to_data_loss()
+    {
+        await using var lab = await PrivateLab.StartAsync(2);
+        await ForkAsync(lab);
+        await lab.PowerOffAsync("pg01", "pg02");
+        await lab.UntilNoLeaderAsync();
+
+        await File.WriteAllTextAsync(Path.Combine(lab.DataOf("pg02"), "standby.signal"), "", Token);
+        await lab.PowerOnAsync("pg02");
+        await Poll.UntilAsync(
+            "pg02 runs as a standby", async () => (await lab.Cluster.GetNodesAsync(Token)).Any(n => n.State == NodeState.NotStreaming));
+
+        var request = new FailoverRequest { Target = "pg02", Force = true, Actor = "it@here" };
+        Assert.Contains((await lab.Cluster.PrepareAsync(request, Token)).Plan.Checks, check => check.Reason == Reason.DataLossNotAllowed);
+        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(request with { AllowDataLoss = true }, Token));
+        Assert.Equal(lab.PortOf("pg02"), await lab.WriteThroughAsync("app"));
+    }
+
+    private static async Task ForkAsync(PrivateLab lab)
+    {
+        await lab.KillAsync("agent-pg02");
+        await lab.RunAsync("pg_ctl", "promote", "-D", lab.DataOf("pg02"));
+        await lab.StartAgainAsync("agent-pg02");
+        await Poll.UntilAsync(
+            "the agent has stopped pg02", async () => (await lab.Store.GetReportsAsync(Token)).Any(report => report.Postgres.Deposed));
+
+        await lab.InsertAsync("pg01", "after_fork", 10);
+        var end = Lsn.Parse(await lab.SqlAsync("pg01", "SELECT pg_current_wal_flush_lsn()::text"));
+        await Poll.UntilAsync("the leader has recorded its WAL", async () => (await lab.Store.GetLastLeaderAsync(Token))!.Flushed >= end);
+    }
+
+    private static async Task AssertResumedAsync(PrivateLab lab)
+    {
+        await lab.WaitUntilLedAsync();
+        Assert.Equal(lab.PortOf("pg01"), await lab.WriteThroughAsync("app"));
+        Assert.Equal("10", await lab.SqlAsync("pg01", "SELECT count(*)::text FROM after_fork"));
+    }
+}
