@@ -135,7 +135,20 @@ public sealed class UpgradeTests
             + $"passfile={lab.Info.PasswordFile}' PUBLICATION events");
         await subscriber.UntilAllAsync("SELECT srsubstate::text FROM pg_subscription_rel", "r");
 
-        var (upgrade, rows) = (lab.UpgradeAsync(), 0);
+        // The subscriber receives this row, but cannot apply it.
+        await using (var blocker = await subscriber.OpenAsync(subscriber.PortOf("pg01")))
+        {
+            var plan = await lab.PlanAsync(lab.Request);
+            await Adapters.Postgres.PostgresConnection.ScalarAsync(blocker, "BEGIN; LOCK events", Token);
+            await lab.WriteAsync("INSERT INTO events DEFAULT VALUES");
+            var report = await plan.RunAsync(null, Token);
+            Assert.Equal(OperationOutcome.RolledBack, report.Outcome);
+            Assert.Contains("events", report.Steps.Single(step => step.Name == "stop").Detail, StringComparison.Ordinal);
+        }
+
+        await lab.WaitUntilLedAndSoundAsync();
+        await subscriber.UntilAllAsync("SELECT count(*) FROM events", "1");
+        var (upgrade, rows) = (lab.UpgradeAsync(), 1);
         await using var source = Npgsql.NpgsqlDataSource.Create(lab.ConnectionString("app") + ";Pooling=true;Command Timeout=0");
         for (; !upgrade.IsCompleted; rows++)
         {

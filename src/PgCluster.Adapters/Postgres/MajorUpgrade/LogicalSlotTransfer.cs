@@ -12,13 +12,22 @@ internal sealed class LogicalSlotTransfer(ServerInstance server, ServerSql db)
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>The shutdown then waits until the connected consumers have confirmed the rest.</summary>
+    /// <summary>
+    /// Waits until the consumers have confirmed every commit. The shutdown is no proof of that: it also ends when a consumer disconnects.
+    /// </summary>
     internal async Task DrainAsync(CancellationToken cancellationToken)
     {
+        const string Slots = "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE plugin IS NOT NULL AND NOT temporary";
+        if (await db.RunAsync(Slots, cancellationToken) is null)
+        {
+            return;
+        }
+
+        // The checkpoint flushes the asynchronous commits. The shutdown would have to write the same buffers.
+        await db.RunAsync("CHECKPOINT", cancellationToken, DrainTimeout);
         var began = server.Time.GetTimestamp();
         var end = Lsn.Parse((await db.RunAsync("SELECT pg_current_wal_flush_lsn()::text", cancellationToken))!);
-        var sql = "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots s LEFT JOIN pg_stat_replication r ON pid = active_pid "
-            + $"WHERE plugin IS NOT NULL AND NOT temporary AND (sent_lsn >= '{end}') IS NOT TRUE";
+        var sql = $"{Slots} AND (confirmed_flush_lsn >= '{end}') IS NOT TRUE";
         while (await db.RunAsync(sql, cancellationToken) is { } behind)
         {
             await (server.Time.GetElapsedTime(began) < DrainTimeout
