@@ -67,6 +67,15 @@ public sealed class AccessTests(SettingsLab lab)
     }
 
     [Fact]
+    public async Task The_rule_that_requires_TLS_is_refused_while_the_poolers_connect_without_it()
+    {
+        await lab.WaitUntilSoundAsync();
+        var change = await lab.PlanAsync(new() { AddRules = ["hostnossl all all all reject"] });
+
+        Assert.Contains(change.Plan.Checks, check => check is { Name: "AccessMembers", Status: CheckStatus.Failed });
+    }
+
+    [Fact]
     [Trait("Run", "all")]
     public async Task No_rule_locks_the_nodes_or_the_poolers_out()
     {

@@ -110,6 +110,39 @@ public sealed class AdmissionTests
             Problems(server, ManagedAccess.Import("pg01", server, Config), Blocked));
     }
 
+    [Theory]
+    [InlineData("hostnossl all all all reject")]
+    [InlineData("hostnossl all all 0.0.0.0/0 reject")]
+    public void The_rule_that_requires_TLS_applies_to_clients_and_poolers(string rule)
+    {
+        var access = Access("host shop ann 192.0.2.0/24 md5", "host all all all reject");
+        var before = ManagedAccess.Compose(access, Config);
+        var after = ManagedAccess.Compose(AccessEdit.Apply(access, new() { AddRules = [rule] }, 2), Config);
+
+        Assert.All(Logins, login => Assert.Equal(login.UsesTls ? MethodOf(before, login) : "reject", MethodOf(after, login)));
+    }
+
+    [Fact]
+    public void An_upgrade_keeps_admitting_a_pooler_without_TLS_and_reports_that()
+    {
+        var file = ManagedAccess.Compose(Access("hostnossl all all all reject") with { IsEncryptionVerified = false }, Config);
+
+        Assert.Equal("scram-sha-256", MethodOf(file, new("10.0.1.1", "shop", "ann", false)));
+        Assert.NotEmpty(ManagedAccess.Bypasses(file, Hosts));
+    }
+
+    [Theory]
+    [InlineData("host shop ann all md5\nhostnossl all all all reject", true)]
+    [InlineData("host shop all all md5\nhost all old all reject", true)]
+    [InlineData("hostssl shop ann all md5\nhostnossl all all all reject", false)]
+    [InlineData("host shop ann all md5\nhost all all all reject", false)]
+    public void The_plan_warns_of_a_rejection_that_is_partly_hidden(string text, bool warns)
+    {
+        var file = HbaRule.ParseFile(text);
+
+        Assert.Equal(warns, AccessChecks.StillAdmitted(file[^1], file, Hosts).Any());
+    }
+
     [Fact]
     public void An_import_keeps_the_rule_for_a_pooler_that_precedes_another_method()
     {
@@ -149,7 +182,8 @@ public sealed class AdmissionTests
 
     private static string MethodOf(IReadOnlyList<HbaRule> file, SessionLogin login) => Matcher.Find(file, login).Rule?.Method ?? "reject";
 
-    private static AccessRules Access(params string[] rules) => new(1, rules, Scram, Scram, Scram) { IsOrderVerified = true };
+    private static AccessRules Access(params string[] rules) =>
+        new(1, rules, Scram, Scram, Scram) { IsOrderVerified = true, IsEncryptionVerified = true };
 
     private static NodeConfiguration Server(string file) =>
         new(1, new Dictionary<string, ServerSetting>(), file) { Addresses = Hosts, KeepsRuleOrder = true };

@@ -3,7 +3,7 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Finds the managed rules of pg_hba.conf that a pooler's generated rule hides, as it may in a file of version 0.2.0.</summary>
+/// <summary>Finds the managed rules of pg_hba.conf that a pooler's generated rule hides, as it may in a file of an older version.</summary>
 internal static class AccessBypassCheckup
 {
     public const string Name = "AccessBypass";
@@ -37,7 +37,8 @@ internal static class AccessBypassCheckup
         try
         {
             return SettingsRecord.Read(await cluster.Store.GetAsync(StoreKeys.Settings, cancellationToken))?.Current.Access is { } access
-                && PoolerRulePosition.FirstCatchAll([.. access.Rules.Select(HbaRule.Parse)]) < access.Rules.Count - 1;
+                && access.Rules.Select(HbaRule.Parse).ToArray() is var rules
+                && !rules.Skip(PoolerRulePosition.FirstCatchAll(rules)).All(PoolerRulePosition.IsFinal);
         }
         catch (Exception e) when (e is PgClusterException or FormatException)
         {

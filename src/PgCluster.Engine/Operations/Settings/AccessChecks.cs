@@ -32,6 +32,7 @@ internal static class AccessChecks
                        ? "add 'generated agents|replication TYPE METHOD' instead"
                        : "choose another position"),
             .. added.SelectMany(rule => Exemptions(rule, rules)),
+            .. added.SelectMany(rule => StillAdmitted(rule, rules, survey.Servers.Values.First().Addresses)),
             .. rules.Except(ManagedAccess.Compose(proposal.Before.Access, config))
                 .Where(rule => rule is { Method: "trust", Type: not "local" }).Select(rule => new PreflightCheck(
                 SettingsChecks.Guarantees, CheckStatus.Warning, $"'{rule.Text}' admits clients without authentication")),
@@ -57,6 +58,19 @@ internal static class AccessChecks
         select new PreflightCheck("AccessOrder", CheckStatus.Warning,
             $"'{rule.Text}' does not apply to {role.Key} from {string.Join(", ", role.Distinct())}, because the nodes use that role",
             "give the cluster its own roles in postgres.user and postgres.replication_user");
+
+    /// <summary>
+    /// Warns of the logins that a rejection matches, but that an earlier rule admits. The cluster's own logins are always admitted, so
+    /// they are named only where the rejection requires an encryption.
+    /// </summary>
+    public static IEnumerable<PreflightCheck> StillAdmitted(
+        HbaRule rule, IReadOnlyList<HbaRule> file, IReadOnlyDictionary<string, IReadOnlyList<string>> hosts) =>
+        from admission in rule.Rejects && !PoolerRulePosition.IsFinal(rule) ? AccessComparison.Admissions([rule, .. file], file, hosts) : []
+        let isGenerated = admission.After.Comment == ManagedAccess.Generated
+        where !HbaMatcher.Shadows(admission.After, rule) && !(isGenerated && rule.Type == "host")
+        select new PreflightCheck("AccessOrder", CheckStatus.Warning,
+            SettingSecrets.ShowRule($"'{rule.Text}' does not apply to the logins that '{admission.After.Text}' admits first"),
+            isGenerated ? "also add 'generated agents|replication TYPE METHOD'" : "choose an earlier position, unless that is intended");
 
     private static IEnumerable<PreflightCheck> Refusals(
         string node, NodeConfiguration server, IReadOnlyList<HbaRule> rules, SettingsProposal proposal, ClusterConfig config)

@@ -53,7 +53,10 @@ internal static class AccessEdit
             rules.Insert(position++ ?? PositionOf(rule, rules), rule);
         }
 
-        return access with { Revision = revision, Rules = [.. rules.Select(rule => rule.ToString())], IsOrderVerified = true };
+        return access with
+        {
+            Revision = revision, Rules = [.. rules.Select(rule => rule.ToString())], IsOrderVerified = true, IsEncryptionVerified = true,
+        };
 
         IEnumerable<HbaRule>? RulesOf(IEnumerable<string>? lines) =>
             lines?.Where(text => !GeneratedLogin.IsOne(text)).Select(text => Parse(text, stored));
@@ -62,7 +65,7 @@ internal static class AccessEdit
     /// <summary>A rejection precedes all rules, unless it rejects every login. Any other rule precedes those that would hide it.</summary>
     private static int PositionOf(HbaRule rule, List<HbaRule> rules) => rule switch
     {
-        { Rejects: true, Database: "all", User: "all", Address: "all" or "0.0.0.0/0" or "::/0" } => rules.Count,
+        { Rejects: true, Type: "host", Database: "all", User: "all", Address: "all" or "0.0.0.0/0" or "::/0" } => rules.Count,
         { Rejects: true } => 0,
         _ => rules.TakeWhile(earlier => !HbaMatcher.Shadows(earlier, rule)).Count(),
     };

@@ -13,8 +13,12 @@ internal static class ManagedAccess
     /// The rules for agents and replication come first, so that no other rule can lock a node out. The rules for poolers come as late as
     /// possible, so that managed rules can reject single roles and databases there.
     /// </summary>
-    public static IReadOnlyList<HbaRule> Compose(AccessRules access, ClusterConfig config) =>
-        Compose(access, config, access.IsOrderVerified ? PoolerRulePosition.For : PoolerRulePosition.ForUnverified);
+    public static IReadOnlyList<HbaRule> Compose(AccessRules access, ClusterConfig config) => access switch
+    {
+        { IsOrderVerified: false } => Compose(access, config, PoolerRulePosition.ForUnverified),
+        { IsEncryptionVerified: false } => Compose(access, config, PoolerRulePosition.ForUnverifiedEncryption),
+        _ => Compose(access, config, PoolerRulePosition.For),
+    };
 
     /// <summary>The file that an agent without <see cref="NodeConfiguration.KeepsRuleOrder"/> writes.</summary>
     public static IReadOnlyList<HbaRule> ComposeAsOldAgent(AccessRules access, ClusterConfig config) =>
@@ -44,10 +48,12 @@ internal static class ManagedAccess
 
         var generated = Compose(access, config);
         var own = file.Where(rule => rule.Comment != Generated).ToList();
+        var isVerified = !Bypasses(file, server.Addresses).Any();
         return access with
         {
             Rules = [.. own.Where((rule, index) => !IsReplaced(rule, own.Skip(index + 1))).Select(rule => rule.ToString())],
-            IsOrderVerified = !Bypasses(file, server.Addresses).Any(),
+            IsOrderVerified = isVerified,
+            IsEncryptionVerified = isVerified,
         };
 
         // The generated rule for a pooler comes last, so it cannot replace a rule that precedes another one for the same logins.

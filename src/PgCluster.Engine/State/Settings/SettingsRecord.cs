@@ -97,6 +97,10 @@ internal sealed record AccessRules(
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsOrderVerified { get; init; }
+
+    /// <summary>The same for the rejections of one connection type, such as hostnossl, from which version 0.3.0 exempted them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsEncryptionVerified { get; init; }
 }
 
 /// <param name="Type">The connection type, such as hostssl.</param>
