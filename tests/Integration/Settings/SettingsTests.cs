@@ -59,6 +59,7 @@ public sealed class SettingsTests(SettingsLab lab)
     [Theory]
     [InlineData("work_mme", "4MB", "did you mean work_mem?")]
     [InlineData("session_preload_libraries", "missing", "a login fails")]
+    [InlineData("local_preload_libraries", "missing", "a login fails")]
     public Task A_mistake_is_refused(string name, string value, string cause) => AssertRefusedAsync(Set((name, value)), cause);
 
     [Theory]

@@ -60,6 +60,7 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
             throw Failure(_temporary.Log);
         }
 
+        await LogInAsApplicationAsync(cancellationToken);
         await using var connection = await _temporary.OpenAsync("postgres", cancellationToken);
         return await use(connection);
     }
@@ -69,6 +70,21 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
         await _temporary.DisposeAsync();
         using var rights = FileSystemIdentity.Of(server.Owner);
         File.Delete(ConfigFile);
+    }
+
+    /// <summary>An <see cref="OwnSession"/> overrides settings that can refuse every other session.</summary>
+    private async Task LogInAsApplicationAsync(CancellationToken cancellationToken)
+    {
+        var login = _temporary.LoginTo("postgres");
+        await using var source = new NpgsqlSlimDataSourceBuilder
+        {
+            ConnectionStringBuilder =
+            {
+                Host = login.Host, Port = login.Port, Username = login.User, Database = login.Database, Pooling = false,
+                Timeout = (int)Lifetime.TotalSeconds, SslMode = SslMode.Disable, GssEncryptionMode = GssEncryptionMode.Disable,
+            },
+        }.ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
+        await using var session = await source.OpenConnectionAsync(cancellationToken);
     }
 
     private TrialServerException Failure(string log) => new(ConfigurationCheck.Summarize(log)
