@@ -8,10 +8,17 @@ internal static class HostTexts
 
     private const string Generated = "# Written by pgcluster host setup, which replaces this file. Use systemctl edit for other settings.";
 
-    /// <summary>With Debian's Type=notify, the start of etcd waits for a quorum, and the agent's start would wait with it.</summary>
-    public static string EtcdUnit => Lines(Generated, "[Service]", "Type=exec", "Restart=always", "RestartSec=1");
+    // By default, systemd stops restarting a unit after five starts in ten seconds. The host's address can appear later than that.
+    private static readonly string[] AlwaysRestarted =
+    [
+        Generated, "[Unit]", "Wants=network-online.target", "After=network-online.target", "StartLimitIntervalSec=0",
+        "[Service]", "Restart=always", "RestartSec=1",
+    ];
 
-    public static string PoolerUnit => Lines(Generated, "[Service]", "LimitNOFILE=65536", "Restart=always", "RestartSec=1");
+    /// <summary>With Debian's Type=notify, the start of etcd waits for a quorum, and the agent's start would wait with it.</summary>
+    public static string EtcdUnit => Lines([.. AlwaysRestarted, "Type=exec"]);
+
+    public static string PoolerUnit => Lines([.. AlwaysRestarted, "LimitNOFILE=65536"]);
 
     public static string AgentEnvironment => Lines("# Variables of PgCluster's units.", "PGCLUSTER_LOG_FORMAT=text");
 
