@@ -24,9 +24,9 @@ internal static class InaccessibleFiles
     {
         try
         {
-            if (entry is FileInfo { LinkTarget: null } && Posix.IsFileOrLink(entry.FullName))
+            if (entry is FileInfo { LinkTarget: null } && Posix.IsFileOrLink(entry.FullName) && PathAccess.IsDenied(entry.FullName, access))
             {
-                File.OpenHandle(entry.FullName, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete).Dispose();
+                return [entry.FullName];
             }
 
             return entry is DirectoryInfo { LinkTarget: null } folder ? folder.GetFileSystemInfos().SelectMany(e => Denied(e, access)) : [];

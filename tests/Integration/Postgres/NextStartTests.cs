@@ -59,6 +59,18 @@ public sealed class NextStartTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_locked_file_is_accessible_and_one_without_permissions_is_not()
+    {
+        var data = (await _lab.CreatePrimaryAsync("pg01")).DataDirectory;
+        var owner = OsAccount.ToActAs(data);
+        await using var locked = NewFile.Create(Path.Combine(data, "locked"), Private);
+        await using var closed = NewFile.Create(Path.Combine(data, "closed"), UnixFileMode.None);
+        owner?.Own(locked.Name);
+
+        Assert.All([FileAccess.Read, FileAccess.Write], access => Assert.Equal([closed.Name], InaccessibleFiles.Find(data, owner, access)));
+    }
+
+    [Fact]
     public async Task The_files_that_the_next_start_needs_are_checked()
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
