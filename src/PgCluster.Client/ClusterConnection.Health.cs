@@ -99,7 +99,9 @@ internal sealed partial class ClusterConnection
         var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)) : null;
         var backups = BackupCheckup.RunAsync(site.Scope, view, cancellationToken);
         var waits = Activity.CheckAsync(view.Nodes.Select(n => n.Node), [.. view.Poolers.Select(p => p.Pooler)], cancellationToken);
-        var roles = view.Store.HasQuorum && _store is EtcdStore own ? EtcdRolesCheck.RunAsync(own.Client, cancellationToken) : null;
+        var roles = view.Store.HasQuorum && _store is EtcdStore own
+            ? EtcdRolesCheck.RunAsync(own.Client, view.Store, cancellationToken)
+            : null;
         var logins = diagnostics.CheckPoolerLoginsAsync(view, cancellationToken);
         var access = AccessBypassCheckup.RunAsync(site.Scope, view, cancellationToken);
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);

@@ -2,15 +2,19 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>Checks that an etcd that knows its clients only by their certificates does not give all of them full access.</summary>
 internal static class EtcdRolesCheck
 {
-    private const string Name = "StoreRoles";
+    public const string Name = "StoreRoles";
 
-    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(EtcdClient client, CancellationToken cancellationToken)
+    private const string UpgradeEtcd =
+        "upgrade etcd to 3.5.33, 3.6.14 or later; until then, give certificates only to holders that you would trust as operators";
+
+    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(EtcdClient client, StoreHealth health, CancellationToken cancellationToken)
     {
         if (client.Options is not { User: null, Tls.CertFile: not null }
             || client.Options.Endpoints.All(endpoint => HostPort.IsLoopback(endpoint.IdnHost)))
@@ -21,7 +25,7 @@ internal static class EtcdRolesCheck
         try
         {
             return await AreEnforcedAsync(client, cancellationToken)
-                ? [new(Name, CheckStatus.Passed, "etcd limits each certificate to its role")]
+                ? [JudgeVersions(await EtcdVersions.ReadAsync(client.Options, health, cancellationToken))]
                 : [new(Name, CheckStatus.Warning, "every certificate that etcd accepts has full control of the cluster",
                     "run Update-PgCluster, or create roles in etcd and enable its authentication")];
         }
@@ -30,6 +34,17 @@ internal static class EtcdRolesCheck
             return [new(Name, CheckStatus.Warning, $"could not check the roles of etcd: {e.Message}", "run the check again", e.Reason)];
         }
     }
+
+    /// <summary>A client can choose its member, so the weakest one counts.</summary>
+    /// <param name="versions">Null for a member whose version is unknown.</param>
+    public static PreflightCheck JudgeVersions(IReadOnlyList<Version?> versions) =>
+        versions.OfType<Version>().Select(FindBypass).OfType<string>().Distinct().ToList() switch
+        {
+            [_, ..] bypasses => new(Name, CheckStatus.Warning, string.Join("; ", bypasses), UpgradeEtcd),
+            _ when versions.Contains(null) => new(
+                Name, CheckStatus.Warning, "etcd has roles, but the version of a member is unknown", "run the check again"),
+            _ => new(Name, CheckStatus.Passed, "etcd limits each certificate to its role"),
+        };
 
     /// <summary>etcd 3.4 has no call that tells whether authentication is enabled. It logs a failed login, so a read comes first.</summary>
     public static async Task<bool> AreEnforcedAsync(EtcdClient client, CancellationToken cancellationToken)
@@ -49,4 +64,12 @@ internal static class EtcdRolesCheck
             return refusal.StatusCode != StatusCode.FailedPrecondition;
         }
     }
+
+    private static string? FindBypass(Version version) => (version.Major, version.Minor, version.Build) switch
+    {
+        (3, < 4, _) or (3, 4, < 42) or (3, 5, < 28) or (3, 6, < 9) =>
+            $"etcd {version} has roles, but lets any certificate bypass them and change the cluster's records (CVE-2026-33343)",
+        (3, 4, _) or (3, 5, < 33) or (3, 6, < 14) => $"etcd {version} has roles, but may let any certificate read every key",
+        _ => null,
+    };
 }

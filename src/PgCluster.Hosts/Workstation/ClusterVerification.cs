@@ -10,6 +10,8 @@ internal sealed class ClusterVerification(TimeProvider time)
     // Some warnings after the start of a service end within seconds.
     private static readonly TimeSpan WarningsSettle = TimeSpan.FromSeconds(15);
 
+    private static readonly string[] Lasting = [BackupCheckup.Configured, Adapters.Etcd.EtcdRolesCheck.Name];
+
     // These follow from the state of the hosts, so a repeated operation must not excuse them.
     private static readonly string[] Required = ["BackupNode", "CertificateExpiry", "ClusterPolicy", "HostLoss"];
 
@@ -29,7 +31,7 @@ internal sealed class ClusterVerification(TimeProvider time)
             Remaining = [.. (await cluster.CheckAsync(cancellationToken)).Where(check => check.Status != CheckStatus.Passed)];
             var open =
                 Remaining.FirstOrDefault(c => c.Status == CheckStatus.Failed && MustPass(c, survivors))
-                ?? Remaining.FirstOrDefault(c => time.GetElapsedTime(began) < WarningsSettle && c.Name != BackupCheckup.Configured
+                ?? Remaining.FirstOrDefault(c => time.GetElapsedTime(began) < WarningsSettle && !Lasting.Contains(c.Name)
                     && (Before?.Contains(c) != true || c.Status == CheckStatus.Failed));
             return open is null
                 ? null
