@@ -83,10 +83,23 @@ internal sealed partial class ClusterConnection
     /// Looks at everything that the cluster's health and its next failover depend on; changes nothing. What does not answer is a check that
     /// says so.
     /// </summary>
-    public async Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken)
+    public Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken) =>
+        EvaluateAsync(_ => true, cancellationToken);
+
+    /// <inheritdoc cref="CheckSelection.Apply"/>
+    public async Task<IReadOnlyList<PreflightCheck>> CheckSelectedAsync(
+        string[]? include, string[]? exclude, CancellationToken cancellationToken)
+    {
+        (include, exclude) = (include ?? [], exclude ?? []);
+        var checks = await EvaluateAsync(name => CheckSelection.Selects(name, include, exclude), cancellationToken);
+        return CheckSelection.Apply(checks, include, exclude);
+    }
+
+    /// <summary>Only the results of the selected checks are valid.</summary>
+    private async Task<IReadOnlyList<PreflightCheck>> EvaluateAsync(Func<string, bool> isSelected, CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
-        var viewing = site.Observer.ObserveForCheckupAsync(cancellationToken);
+        var viewing = site.Observer.ObserveForCheckupAsync(isSelected, cancellationToken);
         var agreeing = ReadConsensusAsync(site, cancellationToken);
         var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));
         var clocks = ReadClocksAsync(site, cancellationToken);
@@ -130,11 +143,6 @@ internal sealed partial class ClusterConnection
             .. await certificates,
         ]);
     }
-
-    /// <inheritdoc cref="CheckSelection.Apply"/>
-    public async Task<IReadOnlyList<PreflightCheck>> CheckSelectedAsync(
-        string[]? include, string[]? exclude, CancellationToken cancellationToken) =>
-        CheckSelection.Apply(await CheckAsync(cancellationToken), include ?? [], exclude ?? []);
 
     /// <summary>
     /// Identifies the process whose restart shows that a node was restarted: its agent, or else its server. Null while it is down.

@@ -15,13 +15,17 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
     private static readonly TimeSpan ArchiveTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
+    // From the latest read of the catalog. The leader reads it before each backup.
+    private volatile IReadOnlyList<int>? _repositories;
+
     public Task<string?> ConfigureServerAsync(CancellationToken cancellationToken) => settings.ApplyAsync(cancellationToken);
 
-    public async Task<BackupCatalog> ReadAsync(CatalogDepth depth, CancellationToken cancellationToken) =>
-        await CatalogReader.ReadAsync(engine, depth, cancellationToken) with
-        {
-            FreeBytes = engine.Config.IsDirectory ? new DriveInfo(engine.Config.Repository).AvailableFreeSpace : null,
-        };
+    public async Task<BackupCatalog> ReadAsync(CatalogDepth depth, CancellationToken cancellationToken)
+    {
+        var catalog = await CatalogReader.ReadAsync(engine, depth, cancellationToken);
+        _repositories = catalog.Repositories;
+        return catalog with { FreeBytes = engine.Config.IsDirectory ? new DriveInfo(engine.Config.Repository).AvailableFreeSpace : null };
+    }
 
     public async Task<string?> FindNewTablespaceAsync(string label, CancellationToken cancellationToken)
     {
@@ -63,7 +67,7 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
 
         // The archiver sleeps for a minute after a failure, which is as long as the backup waits for it.
         WakeArchiver();
-        foreach (var key in (await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken)).Repositories)
+        foreach (var key in _repositories ?? (await ReadAsync(CatalogDepth.Backups, cancellationToken)).Repositories)
         {
             string[] arguments =
             [
@@ -76,14 +80,13 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
         }
     }
 
-    public async Task ExpireAsync(int fullBackups, CancellationToken cancellationToken)
+    public async Task ExpireAsync(BackupCatalog catalog, int fullBackups, CancellationToken cancellationToken)
     {
         if (!engine.HasGeneratedConfig && await IsExpiryDisabledAsync(cancellationToken))
         {
             return;
         }
 
-        var catalog = await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken);
         string[] retention = [.. catalog.Repositories.Select(key => $"repo{key}-retention-full")
             .Where(name => engine.HasGeneratedConfig && engine.Config.Option(name) is null).Select(name => $"--{name}={fullBackups}")];
         if (MustKeepWal(catalog))

@@ -14,7 +14,8 @@ internal static class EtcdRolesCheck
     private const string UpgradeEtcd =
         "upgrade etcd to 3.5.33, 3.6.14 or later; until then, give certificates only to holders that you would trust as operators";
 
-    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(EtcdClient client, StoreHealth health, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(
+        EtcdClient client, StoreHealth health, CancellationToken cancellationToken)
     {
         if (client.Options is not { User: null, Tls.CertFile: not null }
             || client.Options.Endpoints.All(endpoint => HostPort.IsLoopback(endpoint.IdnHost)))

@@ -15,9 +15,11 @@ internal sealed class ServerInspection(
     {
         await using (var sql = new PostgresConnection(server.Options, server.Time, server.Logger))
         {
-            var next = ReadNextStartAsync(cancellationToken);
+            var trial = new Lazy<StartTrial>(server.Trial);
             var (errors, unread) = await ConfigurationCheck.RunAsync(
-                text => sql.ScalarAsync(text, server.Options.ConnectTimeout, cancellationToken), () => TryStartAsync(cancellationToken));
+                text => sql.ScalarAsync(text, server.Options.ConnectTimeout, cancellationToken),
+                () => TryStartAsync(trial.Value, cancellationToken));
+            var next = ReadNextStartAsync(trial, sql, cancellationToken);
             var connections = await TryUpstreamsAsync(upstreams, cancellationToken);
             var start = await next;
             var unreadable = InaccessibleFiles.Find(server.Options.DataDirectory, server.Owner, FileAccess.Read);
@@ -37,6 +39,12 @@ internal sealed class ServerInspection(
     /// <summary>Null where another manager starts the server.</summary>
     internal async Task<NextStart?> ReadNextStartAsync(CancellationToken cancellationToken)
     {
+        await using var sql = new PostgresConnection(server.Options, server.Time, server.Logger);
+        return await ReadNextStartAsync(new(server.Trial), sql, cancellationToken);
+    }
+
+    private async Task<NextStart?> ReadNextStartAsync(Lazy<StartTrial> trial, PostgresConnection sql, CancellationToken cancellationToken)
+    {
         if (server.Options.UpstreamElsewhere)
         {
             return null;
@@ -47,7 +55,9 @@ internal sealed class ServerInspection(
             .ReadAsync(postmaster, ServiceUnit.OfAnother(CgroupsOf(postmaster), CgroupsOf(Environment.ProcessId)), cancellationToken);
         try
         {
-            var start = await server.Trial().CompareAsync(sql => db.ScalarAsync(sql, cancellationToken), cancellationToken);
+            var start = await trial.Value.CompareAsync(
+                text => db.ScalarAsync(text, cancellationToken),
+                text => sql.ScalarAsync(text, server.Options.ConnectTimeout, cancellationToken), cancellationToken);
             return start with { Units = units };
         }
         catch (PgClusterException e)
@@ -72,9 +82,9 @@ internal sealed class ServerInspection(
     /// <summary>
     /// With -C the server program reads its configuration as at a start, and exits. Returns its messages if it rejects the files.
     /// </summary>
-    private async Task<string?> TryStartAsync(CancellationToken cancellationToken)
+    private static async Task<string?> TryStartAsync(StartTrial trial, CancellationToken cancellationToken)
     {
-        var result = await server.Trial().ReadAsync("port", cancellationToken);
+        var result = await trial.ValidateAsync(cancellationToken);
         return result.ExitCode switch
         {
             0 => null,

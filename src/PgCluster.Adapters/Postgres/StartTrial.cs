@@ -17,8 +17,26 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
         WHERE name IN ('data_directory', 'config_file', 'hba_file') OR (source = 'command line' AND name <> 'stats_temp_directory')
         """;
 
+    // The values that need no program: those that the files omit, and those that they spell as the running server does.
+    private const string UnchangedSql = """
+        SELECT coalesce(json_object_agg(s.name, coalesce(f.setting, s.boot_val)), '{}')::text FROM pg_settings s
+        LEFT JOIN (SELECT DISTINCT ON (1) lower(name) AS name, setting FROM pg_file_settings ORDER BY 1, seqno DESC) f
+          ON f.name = lower(s.name)
+        WHERE f.setting = s.reset_val
+          OR (f.name IS NULL AND (s.source = 'default' OR s.name IN ('data_directory', 'hba_file')))
+        """;
+
+    private readonly Dictionary<string, string> _values = [];
+    private Task<ProgramResult>? _validation;
+
+    private string MainFile => configFile.Length > 0 ? configFile : Path.Combine(options.DataDirectory, "postgresql.conf");
+
+    /// <summary>Has the program read the files, once for each trial. The output is its server_version_num.</summary>
+    internal Task<ProgramResult> ValidateAsync(CancellationToken cancellationToken) =>
+        _validation ??= ReadAsync("server_version_num", cancellationToken);
+
     /// <summary>Exit code 1 means that the files have an error, and 2 that they were not found.</summary>
-    internal Task<ProgramResult> ReadAsync(string setting, CancellationToken cancellationToken)
+    private Task<ProgramResult> ReadAsync(string setting, CancellationToken cancellationToken)
     {
         // A data directory that is still to be created cannot be named.
         var directory = Directory.Exists(options.DataDirectory)
@@ -37,7 +55,9 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
 
     /// <summary>Compares the server that the agent would start with the one that runs.</summary>
     /// <param name="ask">Runs a statement in the running server.</param>
-    internal async Task<NextStart> CompareAsync(Func<string, Task<string?>> ask, CancellationToken cancellationToken)
+    /// <param name="askSeparately">The same in a session of its own, because pg_file_settings changes pending_restart there.</param>
+    internal async Task<NextStart> CompareAsync(
+        Func<string, Task<string?>> ask, Func<string, Task<string?>> askSeparately, CancellationToken cancellationToken)
     {
         var (obstacles, differences) = (new List<string>(), new List<string>());
         if (!PathAccess.CanAppend(options.LogFile, owner))
@@ -47,6 +67,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
 
         try
         {
+            await LearnUnchangedValuesAsync(askSeparately);
             if (await FindObstacleAsync(cancellationToken) is { } obstacle)
             {
                 return new([.. obstacles, obstacle], [], null, null);
@@ -55,9 +76,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
             var running = JsonElement.Parse(await ask(RunningSql) ?? "{}");
             foreach (var (name, now) in running.EnumerateObject().Select(setting => (setting.Name, setting.Value.GetString()!)))
             {
-                var next = name != "config_file" ? await ReadValueAsync(name, cancellationToken)
-                    : configFile.Length > 0 ? configFile
-                    : Path.Combine(options.DataDirectory, "postgresql.conf");
+                var next = name == "config_file" ? MainFile : await ReadValueAsync(name, cancellationToken);
                 if (name is not ("data_directory" or "config_file" or "hba_file"))
                 {
                     // Not the values: they may hold a password.
@@ -106,11 +125,13 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
                     + $"change postgres.bin_directory and restart the agent");
         }
 
-        var port = await ReadAsync("port", cancellationToken);
-        var expected = options.Port.ToString(CultureInfo.InvariantCulture);
-        return port.ExitCode != 0 ? ConfigurationCheck.Summarize(port.Error)
-            : port.Output.Trim() != expected ? $"the configuration files set port = {port.Output.Trim()}, but the node's port is {expected}"
-            : null;
+        if (await ValidateAsync(cancellationToken) is { ExitCode: not 0 } rejected)
+        {
+            return ConfigurationCheck.Summarize(rejected.Error);
+        }
+
+        var (port, expected) = (await ReadValueAsync("port", cancellationToken), options.Port.ToString(CultureInfo.InvariantCulture));
+        return port == expected ? null : $"the configuration files set port = {port}, but the node's port is {expected}";
     }
 
     /// <summary>The same for a server that does not exist yet, which also has to listen where the other nodes connect to.</summary>
@@ -129,7 +150,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
 
     /// <summary>Why these programs would not start with this configuration if the data directory were of their version.</summary>
     internal async Task<List<string>> FindObstaclesOfVersionAsync(CancellationToken cancellationToken) =>
-        await ReadAsync("port", cancellationToken) is { ExitCode: not 0 } rejected
+        await ValidateAsync(cancellationToken) is { ExitCode: not 0 } rejected
             ? [ConfigurationCheck.Summarize(rejected.Error)]
             : await Prerequisites(cancellationToken).FindObstaclesAsync().ToListAsync(cancellationToken);
 
@@ -137,7 +158,33 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
         options.DataDirectory, owner, name => ReadValueAsync(name, cancellationToken), () => FindLibraryDirectoryAsync(cancellationToken));
 
     private async Task<string> ReadValueAsync(string setting, CancellationToken cancellationToken) =>
-        (await ReadAsync(setting, cancellationToken)).Output.TrimEnd('\n');
+        _values.GetValueOrDefault(setting) ?? (await ReadAsync(setting, cancellationToken)).Output.TrimEnd('\n');
+
+    /// <summary>The running server can read the files only if they are the same, and the agent's role may use pg_file_settings.</summary>
+    private async Task LearnUnchangedValuesAsync(Func<string, Task<string?>> ask)
+    {
+        try
+        {
+            if (!Posix.IsSameFile(await ask("SHOW config_file") ?? "", MainFile))
+            {
+                return;
+            }
+
+            foreach (var setting in JsonElement.Parse(await ask(UnchangedSql) ?? "{}").EnumerateObject())
+            {
+                _values[setting.Name] = setting.Value.GetString() ?? setting.Name switch
+                {
+                    "data_directory" => options.DataDirectory,
+                    "hba_file" => Path.Combine(options.DataDirectory, "pg_hba.conf"),
+                    _ => "",
+                };
+            }
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException)
+        {
+            // The program reads each value instead.
+        }
+    }
 
     private async Task<string> FindLibraryDirectoryAsync(CancellationToken cancellationToken)
     {
@@ -146,9 +193,14 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
             command with { Account = owner }, Reason.MissingProgram, NodeInspection.StepTimeout, time, cancellationToken)).Trim();
     }
 
-    /// <summary>15 for "postgres (PostgreSQL) 15.14"; null for any other output.</summary>
+    /// <summary>The program's major version; null when it is unknown.</summary>
     private async Task<int?> ReadMajorAsync(CancellationToken cancellationToken)
     {
+        if (int.TryParse((await ValidateAsync(cancellationToken)).Output, CultureInfo.InvariantCulture, out var number))
+        {
+            return number / 10000;
+        }
+
         var command = new ProgramCommand(Path.Combine(binDirectory, "postgres"), ["--version"]) { Account = owner, WorkingDirectory = "/" };
         var version = (await ProgramRunner.RunAsync(command, NodeInspection.StepTimeout, time, cancellationToken)).Output;
         var digits = string.Concat(version.Split("(PostgreSQL) ", 2)[^1].TakeWhile(char.IsAsciiDigit));

@@ -23,6 +23,14 @@ public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
     public int Writers { get; set; } = 16;
 
     /// <summary>
+    /// The time that each writer waits after a commit, such as <c>50ms</c>, up to a minute. It counts towards the write gap. The default
+    /// is none, which can saturate a small server.
+    /// </summary>
+    [Parameter]
+    [Duration]
+    public TimeSpan PauseBetweenCommits { get; set; }
+
+    /// <summary>
     /// The libpq URI that the writers connect to. The default is the first configured pooler on an application host. Supply the password
     /// through <c>PGPASSWORD</c> or a password file, not in the URI.
     /// </summary>
@@ -44,7 +52,8 @@ public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
         var session = Uri is null || IsClusterSpecified ? Session : null;
         var uri = Uri ?? await Client.GetClientUriAsync(cancellationToken);
         pipeline.Verbose($"Starting {Writers} writers.");
-        var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = uri, Writers = Writers }, cancellationToken);
+        var meter = await WriteGapMeter.StartAsync(
+            new() { Uri = uri, Writers = Writers, PauseBetweenCommits = PauseBetweenCommits }, cancellationToken);
         try
         {
             // On the pipeline thread and in the caller's scope, as if the block stood there by itself.

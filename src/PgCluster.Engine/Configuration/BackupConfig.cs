@@ -131,6 +131,10 @@ internal sealed record BackupConfig
             "Age of the newest backup at which Test-PgCluster fails. 0s sets no limit." },
     };
 
+    /// <summary>True when pgBackRest may expire more than backup.keep_full and backup.keep_days say.</summary>
+    internal bool HasOwnRetention => ConfigFile.Length > 0
+        || BackupOptions.Split(Options).Any(option => option.Name.Contains("retention", StringComparison.Ordinal));
+
     /// <summary>A value of backup.options; null when it is not set.</summary>
     internal string? Option(string name) => BackupOptions.Split(Options).FirstOrDefault(option => option.Name == name).Value;
 

@@ -11,9 +11,11 @@ namespace PgCluster.Engine.Operations;
 /// </summary>
 internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    /// <summary>Inspects every node, and tests the replication connection from each node to every other.</summary>
-    public Task<ClusterView> ForCheckupAsync(ClusterView view, CancellationToken cancellationToken) =>
-        InspectAsync(view, _ => true, cancellationToken);
+    /// <summary>Inspects every node and tests its replication connection to every other, as far as the selected checks need it.</summary>
+    public async Task<ClusterView> ForCheckupAsync(ClusterView view, Func<string, bool> isSelected, CancellationToken cancellationToken) =>
+        InspectionChecks.Names.Any(isSelected)
+            ? await InspectAsync(view, _ => isSelected(InspectionChecks.Connection), cancellationToken)
+            : view;
 
     /// <summary>
     /// Inspects every node, tests its replication connection to the target, and reads the primary's open transactions and unlogged tables.

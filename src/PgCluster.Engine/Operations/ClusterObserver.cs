@@ -135,8 +135,8 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         await _inspector.ForRestartAsync(await ObserveAsync(cancellationToken), cancellationToken);
 
     /// <summary>Observes the cluster, including the expensive facts that Test-PgCluster needs.</summary>
-    public async Task<ClusterView> ObserveForCheckupAsync(CancellationToken cancellationToken) =>
-        await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken), cancellationToken);
+    public async Task<ClusterView> ObserveForCheckupAsync(Func<string, bool> isSelected, CancellationToken cancellationToken) =>
+        await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken), isSelected, cancellationToken);
 
     /// <summary>
     /// Finds the standbys that are ahead of the primary. The reports were taken at different times, so the primary is queried again.

@@ -31,7 +31,7 @@ internal interface IBackupRepository
     /// <summary>
     /// Removes all but the newest full backups, with their WAL and dependent backups. With backup.config_file, its retention applies.
     /// </summary>
-    Task ExpireAsync(int fullBackups, CancellationToken cancellationToken);
+    Task ExpireAsync(BackupCatalog catalog, int fullBackups, CancellationToken cancellationToken);
 
     /// <summary>Removes a backup, those that depend on it, and the WAL that no other backup needs.</summary>
     Task RemoveAsync(BackupCatalog catalog, ClusterBackup backup, CancellationToken cancellationToken);

@@ -21,7 +21,7 @@ internal sealed class RepositoryPort(ServerAccess access, Repository repository)
         Task.Delay(access.Server.Takes(500, 3000), access.Caller.Clock, cancellationToken);
 
     // The simulated repository keeps every backup.
-    public Task ExpireAsync(int fullBackups, CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task ExpireAsync(BackupCatalog catalog, int fullBackups, CancellationToken cancellationToken) => Task.CompletedTask;
 
     public async Task ArchiveCurrentWalAsync(CancellationToken cancellationToken) =>
         repository.Archive((await access.ConnectAsync(cancellationToken)).Server.Files.Wal);

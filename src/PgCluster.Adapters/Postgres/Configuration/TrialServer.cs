@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Process;
 
@@ -17,18 +16,8 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
     /// <param name="configuration">Null for PostgreSQL's defaults, without the settings of ALTER SYSTEM.</param>
     internal async Task CreateAsync(byte[]? configuration, CancellationToken cancellationToken)
     {
-        // The limits of min_wal_size and max_wal_size depend on the size of a WAL segment.
-        var segment = Directory.EnumerateFiles(server.InData("pg_wal"), "????????????????????????").Select(file => new FileInfo(file))
-            .Select(file => file.Exists ? file.Length >> 20 : 0).DefaultIfEmpty(16).Max();
         var data = _temporary.DataDirectory;
-        await ProgramRunner.RunCheckedAsync(
-            _temporary.Command(
-                "initdb",
-                [
-                    "--pgdata=" + data, "--username=" + _temporary.User, "--auth=trust", "--no-locale", "--encoding=UTF8", "--no-sync",
-                    string.Create(CultureInfo.InvariantCulture, $"--wal-segsize={segment}"),
-                ]),
-            Reason.PostgresUnavailable, Lifetime, server.Time, cancellationToken);
+        await EmptyDataDirectory.CreateAsync(server, _temporary, Lifetime, cancellationToken);
         DurableFile.Write(ConfigFile, configuration ?? [], ServerInstance.PrivateFile, server.Owner);
         var alterSystem = configuration is null ? []
             : new ManagedFile(server.InData(ServerSettings.FileName), server.Owner, server.Time).Bytes;

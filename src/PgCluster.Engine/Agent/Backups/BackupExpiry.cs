@@ -30,11 +30,11 @@ internal sealed partial class BackupExpiry(NodeContext node)
     public async Task<bool> RetryAsync(BackupRecords records, CancellationToken cancellationToken)
     {
         _retry = records.Hold is null && _retry?.Term == node.Lease.Term ? _retry : null;
-        return _retry is { } retry && node.Time.GetElapsedTime(retry.At) > retry.Delay && await RunAsync(cancellationToken);
+        return _retry is { } retry && node.Time.GetElapsedTime(retry.At) > retry.Delay && (await RunAsync(cancellationToken)).HasRun;
     }
 
-    /// <summary>Returns true when the repository may have changed.</summary>
-    public async Task<bool> RunAsync(CancellationToken cancellationToken)
+    /// <summary>Also returns the survey that it has read, if no backup in it was due to expire.</summary>
+    public async Task<(bool HasRun, BackupSurvey? Survey)> RunAsync(CancellationToken cancellationToken)
     {
         try
         {
@@ -50,26 +50,28 @@ internal sealed partial class BackupExpiry(NodeContext node)
                     LogHeld(node.Logger, hold.Cause);
                 }
 
-                return false;
+                return (false, null);
             }
 
-            var catalog = await node.Backups.Repository.ReadAsync(CatalogDepth.AllWal, announced.Token);
-            if (ExpiryRule.FullBackupsToKeep(node.Config.Backup, catalog, node.Cluster, node.Restore, node.Time.GetUtcNow()) is { } count)
+            var view = await RepositoryReader.ReadAsync(node, [], announced.Token);
+            var (catalog, config) = (view.Unarchived.Catalog, node.Config.Backup);
+            var kept = ExpiryRule.FullBackupsToKeep(config, catalog, node.Cluster, node.Restore, node.Time.GetUtcNow());
+            if (kept is { } count)
             {
-                await node.Backups.Repository.ExpireAsync(count, announced.Token);
+                await node.Backups.Repository.ExpireAsync(catalog, count, announced.Token);
             }
 
             (_retry, _logged) = (null, null);
             node.Work.UpdateBackupState(state => state with { ExpiryError = null });
+            return (true, kept < catalog.FullBackupsOfAllSystems || config.HasOwnRetention ? null : view.Survey);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             _retry = (node.Lease.Term, node.Time.GetTimestamp(), BackupHealth.SurveyInterval);
             node.Work.UpdateBackupState(state => state with { ExpiryError = e.Message });
             LogFailed(node.Logger, e.Message);
+            return (true, null);
         }
-
-        return true;
     }
 
     /// <inheritdoc cref="Ports.IBackupAgent.RemoveBackupAsync"/>

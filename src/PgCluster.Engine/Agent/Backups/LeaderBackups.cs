@@ -37,13 +37,9 @@ internal sealed partial class LeaderBackups(NodeContext node)
                 return;
             }
 
-            if (error is null && !isExtra)
-            {
-                await _expiry.RunAsync(leading.Token);
-            }
-
+            var current = error is null && !isExtra ? (await _expiry.RunAsync(leading.Token)).Survey : null;
             status = error is null
-                ? await SurveyAsync(server, status, isRequested: false, leading.Token) with { Failure = null }
+                ? await SurveyAsync(server, status, isRequested: false, leading.Token, current) with { Failure = null }
                 : status with { Failure = new(node.Time.GetUtcNow(), error, request?.Id) };
         }
 
@@ -55,13 +51,14 @@ internal sealed partial class LeaderBackups(NodeContext node)
         : null;
 
     /// <param name="isRequested">True when an operator has asked for a backup, which permits a new stanza in place of a lost one.</param>
+    /// <param name="current">A survey that has just been read; null to read one.</param>
     private async Task<BackupStatus> SurveyAsync(
-        PostgresStatus server, BackupStatus? before, bool isRequested, CancellationToken cancellationToken)
+        PostgresStatus server, BackupStatus? before, bool isRequested, CancellationToken cancellationToken, BackupSurvey? current = null)
     {
         _last = (null, node.Lease.Term, server.SystemIdentifier, node.Time.GetTimestamp());
         try
         {
-            var survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+            var survey = current ?? await RepositoryReader.SurveyAsync(node, cancellationToken);
             var isUpgrade = StanzaRule.MayUpgrade(survey, node.Cluster, server)
                 || StanzaRule.MayReturn(survey, node.Cluster, node.Restore, server);
             if (isUpgrade || (survey.HasNewRepository && StanzaRule.IsOwn(survey.SystemIdentifier, node.Cluster))

@@ -24,8 +24,7 @@ internal static class CheckSelection
         PreflightCheck[] selected =
         [
             .. include.Where(pattern => !checks.Any(c => Matches(pattern, c.Name))).Select(Absent)
-                .Concat(checks.Where(c => include.Count == 0 || include.Any(pattern => Matches(pattern, c.Name))))
-                .Where(c => !exclude.Any(pattern => Matches(pattern, c.Name))),
+                .Concat(checks).Where(c => Selects(c.Name, include, exclude)),
         ];
         return selected.Length > 0 ? selected : throw new PgClusterException(Reason.InvalidArgument, "every selected check is excluded");
 
@@ -37,6 +36,9 @@ internal static class CheckSelection
             : new(pattern, CheckStatus.Failed, $"no check named {pattern} was evaluated for this cluster",
                 "check the spelling; Test-PgCluster -Detailed lists the checks that apply", Reason.InvalidArgument);
     }
+
+    public static bool Selects(string name, IReadOnlyList<string> include, IReadOnlyList<string> exclude) =>
+        (include.Count == 0 || include.Any(pattern => Matches(pattern, name))) && !exclude.Any(pattern => Matches(pattern, name));
 
     private static bool Matches(string pattern, string name) => FileSystemName.MatchesSimpleExpression(pattern, name);
 }

@@ -9,11 +9,19 @@ namespace PgCluster.Engine.Operations;
 /// </summary>
 internal static class InspectionChecks
 {
+    public const string Connection = "ReplicationConnection";
+
     private const string Files = "ConfigurationFiles";
-    private const string Connection = "ReplicationConnection";
     private const string Space = "DiskSpace";
     private const string AskAgain = "upgrade the agent if it is version 0.1.0; otherwise check the agent log";
     private const int MinimumFreePercent = 5;
+
+    /// <summary>Every check of Test-PgCluster whose result depends on an inspection, also those of other classes.</summary>
+    public static IReadOnlyList<string> Names { get; } =
+    [
+        Files, Connection, Space, "AgentConfiguration", "AgentStartsAtBoot", "CanBeCopied", "CanBeRewound", "NameResolution",
+        "NoSecondStarter", "PurgeKeepsData", "ServerCanStart", "ServiceLetsGo",
+    ];
 
     /// <summary>The checks of Test-PgCluster.</summary>
     public static IEnumerable<PreflightCheck> Run(ClusterView view) =>
