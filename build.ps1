@@ -18,7 +18,7 @@
 #>
 [CmdletBinding()]
 param(
-    # Build: everything. Test: every feature once. Demo: a cluster, and a failover under writers. Install: the module for this user. Pack: the packages. Clean: removes what was built.
+    # Build: everything. Test: the unit tests and a tour of a cluster. Demo: a cluster, and a failover under writers. Install: the module for this user. Pack: the packages. Clean: removes what was built.
     [Parameter(Position = 0)]
     [ValidateSet('Build', 'Test', 'Demo', 'Install', 'Pack', 'Clean')]
     [string] $Task = 'Build',

@@ -11,14 +11,15 @@ usage() {
 usage: ./build.sh TASK
 
   demo [--json]   Run a planned failover under sixteen writers on a local three-node cluster. With --json, end with one JSON object.
-  test            Test every feature once, on real servers and in a real PowerShell. The last line is "Total: …".
-    --all [PART …]  Run all tests except the soak tests, and one round of every benchmark, or only these parts of that.
-    --soak          Run only the long-running tests.
+  test            Run the unit tests, a few simulations, and a tour of the cmdlets on a real cluster. The last line is "Total: …".
+    --quick [SECONDS]  Run the short integration tests with the native agent. Start no further job after SECONDS.
     --for AREA …    Run all tests of these areas, for example Failover.
-    --changed       Run the quick tests, and all tests of the areas that differ from the main branch.
+    --changed       Run the tour, the short integration tests, and all tests of the areas that differ from the main branch.
+    --all [PART …] [--except PART …]   Run all tests except the soak tests. A repeated command runs only what has not passed.
+    --soak [PART …] [--except PART …]  The same for the long-running and the repetitive tests.
     --servers NAME  Run the integration tests with the servers of another Debian release: bookworm, trixie or sid.
                     Put it before --all, --soak or --for.
-  build           Build all projects, with the analyzers.
+  build           Build all projects, with the analyzers, and check the shell scripts.
   install         Install the PowerShell module for the current user, or for all users with --scope all.
   pack            Build the packages in artifacts/packages.
   clean           Remove all build output.
@@ -129,7 +130,7 @@ apt_install() {
 install_optional() {
     local what=$1
     shift
-    if [ $# -gt 0 ] && [ "$task" != demo ] && command -v apt-get >/dev/null && may_become_root; then
+    if [ $# -gt 0 ] && command -v apt-get >/dev/null && may_become_root; then
         say "installing $*"
         apt_install "$@" || say "build.sh: $* could not be installed; $what will not run"
     fi
@@ -187,11 +188,14 @@ need_servers() {
         lines=$(missing)
         [ -z "$lines" ] || die "still missing after the installation: $(printf '%s\n' "$lines" | cut -f2 | tr '\n' ';')"
     fi
+}
 
-    # shellcheck disable=SC2046 # one word a package
+# The integration tests need these. The demo and the tour do not.
+# shellcheck disable=SC2046 # one word a package
+need_peers() {
+    install_optional 'the native agent' $(missing_for_native)
     install_optional 'the tests against @grpc/grpc-js' $(missing_for_grpc)
-    # shellcheck disable=SC2046 # one word a package
-    [ "$task" != test ] || install_stopped 'the tests with Pacemaker and Patroni' \
+    install_stopped 'the tests with Pacemaker and Patroni' \
         $(missing_for_pacemaker) $(uninstalled patroni python3-etcd python3-idna python3-psycopg2)
 }
 
@@ -215,8 +219,22 @@ need_viewers() {
 # shellcheck disable=SC2046 # one word a package
 need_hosts_and_drivers() {
     install_optional 'the tests on real hosts and with real drivers' \
-        $(uninstalled debootstrap dpkg-dev openssh-client default-jdk-headless libpostgresql-jdbc-java libhikaricp-java python3-psycopg)
+        $(uninstalled debootstrap dpkg-dev openssh-client default-jdk-headless libpostgresql-jdbc-java libhikaricp-java python3-psycopg zsh fish)
     install_stopped 'the tests with HAProxy' $(uninstalled haproxy)
+}
+
+# Checks every file that begins with the #! line of a shell.
+check_scripts() {
+    have shellcheck || install_optional 'the check of the shell scripts' shellcheck
+    if have shellcheck; then
+        find .ci bench build build.sh examples packaging src tests -type f \
+            -exec awk '/^#!.*[\/ ](ba)?sh( |$)/ { print FILENAME } { nextfile }' {} + |
+            tr '\n' '\0' | xargs -0 shellcheck
+    elif [ -n "${CI:-}" ]; then
+        die 'shellcheck is missing'
+    else
+        say 'shellcheck is missing, so the shell scripts were not checked'
+    fi
 }
 
 # --- PowerShell ------------------------------------------------------------------------------------------------------------------------
@@ -254,7 +272,8 @@ export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=200
 
 # A word too many is said before anything is installed.
 case "$*" in
-    demo | 'demo --json' | build | pack | install | 'install --scope '* | clean | test | 'test --all' | 'test --all '* | 'test --soak' | 'test --changed' | 'test --for '* | 'test --servers '*) ;;
+    demo | 'demo --json' | build | pack | install | 'install --scope '* | clean | test | 'test --changed' | 'test --for '* | 'test --servers '*) ;;
+    'test --all' | 'test --all '* | 'test --soak' | 'test --soak '* | 'test --quick' | 'test --quick '*) ;;
     '' | help | -h | --help)
         usage
         exit 0
@@ -267,7 +286,10 @@ esac
 
 pwsh=()
 case $task in
-    build) need_dotnet ;;
+    build)
+        need_dotnet
+        check_scripts
+        ;;
     install | pack)
         need_dotnet
         # shellcheck disable=SC2046 # one word a package
@@ -276,12 +298,11 @@ case $task in
     test | demo)
         need_dotnet
         need_servers
-        case "$*" in 'test --all' | 'test --all '*monitoring* | 'test --for'*' '[Pp]ictures*) need_viewers ;; esac
+        case "$*" in 'test --'*) need_peers ;; esac
+        case "$*" in 'test --all' | 'test --all --except '* | 'test --all '*monitoring* | 'test --for'*' '[Pp]ictures*) need_viewers ;; esac
         # shellcheck disable=SC2046 # one word a package
-        case "$*" in 'test --all' | 'test --'*[Ww]indows*) install_optional 'the tests of Windows clients' $(uninstalled wine wine64) ;; esac
-        case "$*" in 'test --all'* | 'test --changed' | 'test --for '*) need_hosts_and_drivers ;; esac
-        # shellcheck disable=SC2046 # one word a package
-        install_optional 'the native agent' $(missing_for_native)
+        case "$*" in 'test --all' | 'test --all --except '* | 'test --'*[Ww]indows*) install_optional 'the tests of Windows clients' $(uninstalled wine wine64) ;; esac
+        case "$*" in 'test --all'* | 'test --soak'* | 'test --changed' | 'test --for '*) need_hosts_and_drivers ;; esac
         if found=$(find_pwsh); then
             pwsh=(--pwsh "$found")
         else

@@ -39,15 +39,15 @@ try
         case "test":
             try
             {
-                var selection = await TestSelection.ParseAsync(words, repository, log, cancelled.Token);
-                await BuildAsync(
-                    selection.Parts.Contains(TestPart.Bench) ? "PgCluster.slnx" : "build/Tests.slnf",
-                    words is [] or ["--all", ..] ? Tool.WithoutAnalyzers : []);
-                return await new Suites(repository, pwsh, selection, log).RunAsync(cancelled.Token) ? 0 : 1;
+                var selection = await TestSelection.ParseAsync([.. words], repository, log, cancelled.Token);
+                var run = new TestRun(repository, pwsh, selection, log);
+                await BuildAsync(selection.Solution, Tool.WithoutAnalyzers);
+                return await run.RunAsync(cancelled.Token) ? 0 : 1;
             }
             catch (BuildException e)
             {
-                Suites.ReportBroken(log, e.Message);
+                log.WriteLine(e.Message);
+                log.WriteLine(SuiteResult.Broken("Total", e.Message));
                 return 1;
             }
 

@@ -46,6 +46,8 @@ sealed class Repository(string root)
 
     public string Path(params string[] parts) => System.IO.Path.Combine([Root, .. parts]);
 
+    public string TestResult(string name) => Path("artifacts", "test-results", name);
+
     /// <summary>Folder of a project's build output.</summary>
     public string Output(string project) => Path("artifacts", "bin", project, "release");
 }

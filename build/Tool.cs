@@ -19,9 +19,6 @@ static class Tool
         ["DOTNET_GCgen0size"] = "4000000",
     };
 
-    /// <summary>The words that run a program when others leave it a processor.</summary>
-    public static string[] Behind(string program) => OperatingSystem.IsWindows() ? Words(program) : ["nice", "-n", "5", .. Words(program)];
-
     /// <summary>Whether a program is on the PATH.</summary>
     public static bool IsInstalled(string program) =>
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)

@@ -12,7 +12,7 @@ umask 022
 declare -A releases=([17]=17.10 [18]=18.6)
 cache=/var/tmp/pgcluster-test-versions-$(id -un)
 mkdir -p "$cache"
-[ -O "$cache" ] && [ ! -L "$cache" ] || { echo "$cache belongs to another user" >&2; exit 1; }
+[[ -O $cache && ! -L $cache ]] || { echo "$cache belongs to another user" >&2; exit 1; }
 exec 9>"$cache/.versions.lock"
 flock 9
 

@@ -3,31 +3,30 @@ BeforeDiscovery {
     $possible = Test-Bed
 }
 
-Describe 'A cluster that New-PgCluster of version 0.2.0 created' -Tag Cluster -Skip:(-not $possible) {
+BeforeAll {
+    . (Join-Path $PSScriptRoot 'Common.ps1')
+    . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+
+    function Assert-Upgraded {
+        Assert-Task $seen.Updated
+        $seen.Versions | Should -BeLike "$(Get-PackedModule | Split-Path | Split-Path -Leaf)*"
+        $seen.Problems | Should -BeNullOrEmpty
+        $seen.Drift | Should -BeNullOrEmpty
+        $seen.OldClient | Should -Be pg01, pg02, pg03
+    }
+}
+
+Describe 'A cluster that New-PgCluster of version 0.2.0 created' -Tag Cluster, Soak -Skip:(-not $possible) {
     BeforeAll {
-        . (Join-Path $PSScriptRoot 'Common.ps1')
-        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
-        $env:PREVIOUS_MODULE = "$Repository/artifacts/tools/released-e5e80ba9/module"
-        $output = bash "$PSScriptRoot/Hosts/previous-module.sh" e5e80ba9 $env:PREVIOUS_MODULE 2>&1
-        if ($LASTEXITCODE) { throw ($output | Out-String) }
+        $env:PREVIOUS_MODULE = Get-Release module e5e80ba9
         $seen = Invoke-Scenario PreviousCluster
     }
-
-    AfterAll { $env:PREVIOUS_MODULE = $null }
 
     It 'is warned that a reader controls etcd, until it is updated' {
         "$($seen.Warned)" | Should -Match 'StoreRoles Warning'
         $seen.ReaderBefore | Should -Be OK, '2379 2380 8432 8433'
         $seen.ReaderAfter[0] | Should -Match 'permission denied'
         $seen.ReaderAfter[1] | Should -Be '2379 8432 8433'
-    }
-
-    It 'is upgraded without an error of a client, and still serves the old module' {
-        Assert-Task $seen.Updated
-        $seen.Versions | Should -Not -Match '^0\.2\.'
-        $seen.Problems | Should -BeNullOrEmpty
-        $seen.Drift | Should -BeNullOrEmpty
-        $seen.OldClient | Should -Be pg01, pg02, pg03
     }
 
     It 'keeps its etcd after a manual renewal of the certificates' {
@@ -38,6 +37,27 @@ Describe 'A cluster that New-PgCluster of version 0.2.0 created' -Tag Cluster -S
         $seen.ClearText | Should -BeNullOrEmpty
         $seen.NewRoleBefore | Should -Match 'authentication failed'
         $seen.NewRole | Should -Be crm
+    }
+
+    It 'is upgraded without an error of a client, and still serves the old module' { Assert-Upgraded }
+}
+
+Describe 'A cluster that New-PgCluster of version 0.3.0 created' -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll {
+        $env:PREVIOUS_MODULE = Get-Release module 16071dfe
+        $seen = Invoke-Scenario PreviousCluster
+    }
+
+    It 'is upgraded without an error of a client, and still serves the old module' { Assert-Upgraded }
+
+    It 'gets units without a start limit, so that etcd waits for a late address' {
+        $seen.StartLimitsBefore | Should -Be '10s', '10s', '10s', '10s'
+        $seen.StartLimits | Should -Be 0, 0, 0, 0
+        $seen.EtcdAfterLateAddress | Should -Be active
+    }
+
+    It "is warned that the roles of Debian's etcd can be bypassed" {
+        $seen.StoreRoles | Should -Be Warning
     }
 
     It 'survives the loss of a standby after a lost host was removed and another added' {

@@ -32,3 +32,10 @@ function Wait-Healthy {
     try { Wait-Until { (Get-PgCluster).SynchronousStandbys.Count -eq 2 -and (Test-PgCluster) } 'a healthy cluster' 120 }
     catch { throw "$_`n$((Get-FailedCheck).ForEach{ "$_ -> $($_.Remedy)" } -join "`n")" }
 }
+
+# Keeps the logs of a playground that is about to be removed.
+function Save-Log($Playground) {
+    if (-not $Playground) { return }
+    $kept = New-Item -ItemType Directory -Force "$Repository/artifacts/test-results/logs/$($Playground.Name)"
+    Get-Item "$($Playground.Path)/*/*.log" -ErrorAction Ignore | Copy-Item -Destination { "$kept/$($_.Directory.Name)-$($_.Name)" }
+}

@@ -107,7 +107,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
     [InlineData("mount", "does not exist on")]
     public async Task An_unusable_repository_gives_its_cause_and_leaves_the_cluster_alone(string fault, string cause)
     {
-        Assert.SkipWhen(fault == "mount" && lab.Config.Backup.S3 is not null, "the repository is not a directory");
+        Assert.SkipWhen(fault == "mount" && lab.Config.Backup.S3 is not null, "not applicable: the repository is not a directory");
         await lab.BackUpAsync();
         var postmaster = lab.Postmaster(await lab.PrimaryAsync());
         try

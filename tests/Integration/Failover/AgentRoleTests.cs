@@ -17,7 +17,7 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
     {
         await lab.WaitUntilSoundAsync();
         await lab.AskAsync(await lab.PrimaryAsync(), Statements()
-            .Match(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "operations.md"), Token)).Groups["sql"].Value);
+            .Match(await File.ReadAllTextAsync($"{TestResults.Repository}/docs/how-to/configure.md", Token)).Groups["sql"].Value);
         var password = Guid.NewGuid().ToString("N");
         await lab.AskAsync(await lab.PrimaryAsync(), $"ALTER ROLE {Role} PASSWORD '{password}'");
         await File.AppendAllTextAsync(lab.Info.PasswordFile, $"*:*:*:{Role}:{password}\n", Token);

@@ -24,7 +24,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
         await MakeLogicalAsync();
         if (!LogicalSlots.CanBeCopied((await lab.Peers.Node(await lab.PrimaryAsync()).GetStatusAsync(Token)).Postgres))
         {
-            Assert.Skip("Before PostgreSQL 17 standbys copy no logical slots.");
+            Assert.Skip("not applicable: before PostgreSQL 17 standbys copy no logical slots.");
         }
 
         await ExecuteAsync("CREATE TABLE IF NOT EXISTS it_changes (i int)");

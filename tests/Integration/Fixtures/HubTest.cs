@@ -48,7 +48,7 @@ internal static class HubTest
     public static HostNetwork OpenNetwork()
     {
         var root = Environment.GetEnvironmentVariable(HostsVariable);
-        Assert.SkipWhen(string.IsNullOrEmpty(root), "it is the other test that runs this one, where the hosts are");
+        Assert.SkipWhen(string.IsNullOrEmpty(root), "not applicable: it is the other test that runs this one, where the hosts are");
         return HostNetwork.Open(root, TimeProvider.System);
     }
 }

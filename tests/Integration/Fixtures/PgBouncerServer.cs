@@ -30,11 +30,11 @@ internal sealed class PgBouncerServer : IAsyncDisposable
 
     /// <summary>Skips the test that asks where PgBouncer is older than 1.<paramref name="minor"/>.</summary>
     public static void Needs(int minor, string what) =>
-        Assert.SkipUnless(PoolerSetup.IsAtLeast(_version.Value, 1, minor), $"PgBouncer {_version.Value} {what}");
+        Assert.SkipUnless(PoolerSetup.IsAtLeast(_version.Value, 1, minor), $"not applicable: PgBouncer {_version.Value} {what}");
 
     /// <summary>Skips the test that asks where PgBouncer does not hand over its connections any more.</summary>
     public static void NeedsTakeover() =>
-        Assert.SkipWhen(PoolerSetup.IsAtLeast(_version.Value, 1, 26), $"PgBouncer {_version.Value} has no -R");
+        Assert.SkipWhen(PoolerSetup.IsAtLeast(_version.Value, 1, 26), $"not applicable: PgBouncer {_version.Value} has no -R");
 
     public static string Version => _version.Value;
 

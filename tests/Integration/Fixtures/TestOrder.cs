@@ -1,13 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
-using PgCluster.Tests.Integration.Access;
-using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
-using PgCluster.Tests.Integration.InterruptedMoves;
-using PgCluster.Tests.Integration.Operations;
-using PgCluster.Tests.Integration.Postgres;
-using PgCluster.Tests.Integration.Roles;
-using PgCluster.Tests.Integration.Switchover;
 using Xunit.Sdk;
 using Xunit.v3;
 
@@ -25,16 +18,6 @@ namespace PgCluster.Tests.Integration.Fixtures;
 /// </summary>
 public sealed class TestOrder : ITestCaseOrderer, ITestMethodOrderer, ITestClassOrderer, ITestCollectionOrderer
 {
-    // What takes longest begins first, so that the short ones fill the gaps and no slot is idle at the end.
-    private static readonly string[] First =
-    [
-        nameof(PlainCluster), nameof(ManyNodesGroup), nameof(FastLeaderCluster), nameof(UpgradeCluster), nameof(MembersCluster),
-        nameof(AvailabilityCluster),
-        nameof(PublishingGroup), nameof(RoleLoopTests), nameof(HandoverTests), nameof(RejoinTests), nameof(SwitchoverKilledTests),
-        nameof(PinnedOperationsTests), nameof(GuardedClusterTests), nameof(AgentRoleTests), nameof(FailsafeTests),
-        nameof(ProtectedRolesTests),
-    ];
-
     private static readonly string Seed = Environment.GetEnvironmentVariable("PGCLUSTER_TEST_ORDER") ?? "";
 
     /// <inheritdoc/>
@@ -54,15 +37,7 @@ public sealed class TestOrder : ITestCaseOrderer, ITestMethodOrderer, ITestClass
     /// <inheritdoc/>
     public IReadOnlyCollection<TTestCollection> OrderTestCollections<TTestCollection>(IReadOnlyCollection<TTestCollection> testCollections)
         where TTestCollection : ITestCollection =>
-        [
-            .. testCollections.OrderBy(collection => Rank(collection.TestCollectionDisplayName))
-                .ThenBy(collection => Place(collection.TestCollectionDisplayName), StringComparer.Ordinal)
-        ];
-
-    private static int Rank(string collection) =>
-        Array.FindIndex(First, name => collection.Contains($".{name}", StringComparison.Ordinal)) is var rank and >= 0
-            ? rank
-            : First.Length;
+        [.. testCollections.OrderBy(collection => Place(collection.TestCollectionDisplayName), StringComparer.Ordinal)];
 
     private static string Place(string name) => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(Seed + name)));
 }

@@ -85,7 +85,7 @@ public sealed class HiddenFaultTests(ClusterLab lab)
     [Trait("Run", "all")]
     public async Task Only_the_plan_of_a_failover_connects_to_a_database_with_unlogged_tables()
     {
-        Assert.SkipWhen(PostgresInstance.Major < 14, "pg_stat_database.sessions came with PostgreSQL 14");
+        Assert.SkipWhen(PostgresInstance.Major < 14, "not applicable: pg_stat_database.sessions came with PostgreSQL 14");
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
         await ExecuteAsync(primary, "CREATE DATABASE it_idle");

@@ -10,6 +10,10 @@ public sealed class MutantBuild : IAsyncLifetime
     private static readonly string[] Projects = ["PgCluster.Model", "PgCluster.Core", Engine];
     private static readonly string[] BuildFiles = ["Directory.Build.props", "Directory.Packages.props", "BannedSymbols.txt", "global.json"];
 
+    // See build/Tool.cs.
+    private static readonly Dictionary<string, string?> ForCompiler =
+        new() { ["DOTNET_gcServer"] = "0", ["DOTNET_gcConcurrent"] = "0", ["DOTNET_GCgen0size"] = "4000000" };
+
     private readonly string _root = Directory.CreateTempSubdirectory("pgcluster-planted-").FullName;
 
     internal string SimulatorFolder => Path.Combine(_root, "simulator");
@@ -74,8 +78,8 @@ public sealed class MutantBuild : IAsyncLifetime
             "-p:GenerateDocumentationFile=false", "-p:ProduceReferenceAssembly=false", .. options,
         ];
         var result = await ProgramRunner.RunAsync(
-            new("dotnet", arguments) { WorkingDirectory = _root, MayLeaveChildren = true }, TimeSpan.FromMinutes(10), TimeProvider.System,
-            TestContext.Current.CancellationToken);
+            new("dotnet", arguments) { WorkingDirectory = _root, MayLeaveChildren = true, Environment = ForCompiler },
+            TimeSpan.FromMinutes(10), TimeProvider.System, TestContext.Current.CancellationToken);
         Assert.True(result.ExitCode == 0, result.Output + result.Error);
         Copy(Path.Combine(_root, "artifacts", "bin", Engine, "release", $"{Engine}.dll"), Path.Combine(SimulatorFolder, $"{Engine}.dll"));
     }

@@ -39,7 +39,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
     [Fact]
     public async Task Only_root_may_make_them()
     {
-        Assert.SkipWhen(OsAccount.IsRoot, "this is root");
+        Assert.SkipWhen(OsAccount.IsRoot, "not applicable: this is root");
         var error = await Assert.ThrowsAsync<PgClusterException>(
             () => HostNetwork.CreateAsync(new HostNetworkOptions { BaseDirectory = _base }, TimeProvider.System, Token));
         Assert.Equal(Reason.AccessDenied, error.Reason);

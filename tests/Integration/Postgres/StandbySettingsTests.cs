@@ -95,7 +95,8 @@ public sealed class StandbySettingsTests : IAsyncDisposable
         await _lab.StartAsync("full_page_writes = off", "pg01");
         Assert.False((await SettingsAsync("pg01")).FullPageWrites);
         Assert.SkipWhen(
-            PostgresBinaries.ReadMajor(_lab.Options("pg01").DataDirectory) < 15, "PostgreSQL 14 does not record a database's collation");
+            PostgresBinaries.ReadMajor(_lab.Options("pg01").DataDirectory) < 15,
+            "not applicable: PostgreSQL 14 does not record a database's collation");
         await _lab.QueryAsync("pg01", "CREATE DATABASE here TEMPLATE template0 ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'de'");
         await _lab.QueryAsync(
             "pg01",

@@ -19,7 +19,7 @@ public sealed class Release010Lab : EarlyReleaseLab
     }
 }
 
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 [Collection(nameof(ReleasedAgent))]
 public sealed class Release010Tests(Release010Lab lab) : IClassFixture<Release010Lab>
 {

@@ -16,6 +16,13 @@ function Invoke-Scenario([string] $Name) {
     Get-Content $record | ConvertFrom-Json
 }
 
+# Returns the directory of an earlier release; see build/released.sh.
+function Get-Release([string] $Kind, [string] $Commit) {
+    $output = bash "$Repository/build/released.sh" $Kind $Commit 2>&1
+    if ($LASTEXITCODE) { throw ($output | Out-String) }
+    $output | Where-Object { $_ -is [string] }
+}
+
 # The clients of the pooler on the host that is worked on may have errors.
 function Assert-Undisturbed($Run) {
     $because = ($Run.History + $Run.Journal) -join "`n"

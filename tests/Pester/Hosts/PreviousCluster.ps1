@@ -6,6 +6,8 @@ function Invoke-Previous([string] $Script) {
 
 function Get-ReaderAccess { (Invoke-Etcd monitor/etcd put, /pgcluster/shop/write-probe, x), "$(Get-AcceptingPort 10.0.0.11 monitor)" }
 
+function Get-StartLimit { (ssh pg03 systemctl show -P StartLimitIntervalUSec etcd pgbouncer pgcluster-supervise pgcluster-proxy@pg03) -ne '' }
+
 # Replaces the certificates of the hosts and of the directory by expired ones, and closes the connections that still use the others.
 function Install-ExpiredCertificate {
     foreach ($file in Get-ChildItem shop/*-ca/*/host.pem) {
@@ -39,7 +41,10 @@ $seen.ReaderBefore = Get-ReaderAccess
 Invoke-AsPostgres "CREATE ROLE crm LOGIN PASSWORD 'x'"
 $seen.NewRoleBefore = Get-Output { psql -XAtc 'SELECT current_user' (Get-Uri 10.0.0.12 crm:x) }
 
+$seen.StartLimitsBefore = Get-StartLimit
 $seen.Updated = Measure-Task { Update-PgCluster }
+$seen.StartLimits = Get-StartLimit
+$seen.StoreRoles = "$((Test-PgCluster -Check StoreRoles -Detailed).Status)"
 $seen.ReaderAfter = Get-ReaderAccess
 $seen.Versions = (Get-PgClusterNode).AgentVersion
 $seen.Problems = Get-Problem
@@ -47,7 +52,11 @@ $seen.Drift = @(Get-Drift)
 $seen.ClearText = Get-Output { ssh pg01 "grep -rl $((Get-Content shop/pgpass)[-1].Split(':')[-1]) /etc" }
 $seen.OldClient = Invoke-Previous '(Get-PgClusterNode -ConfigFile shop/cluster.toml).Name'
 
-# The manual renewal of the previous release copies each host's certificate for etcd.
+ssh pg03 'systemd-run --quiet --wait sh -c "ifdown eth0; systemctl restart etcd; sleep 15; ifup eth0"'
+Wait-Healthy
+$seen.EtcdAfterLateAddress = ssh pg03 systemctl is-active etcd
+
+# The manual renewal of version 0.2.0 copies each host's certificate for etcd.
 'pg01', 'pg02', 'pg03' | ForEach-Object { ssh $_ 'install -o etcd -m 600 /etc/pgcluster/etcd/* /etc/etcd' }
 ssh pg02 systemctl restart etcd
 Wait-Healthy

@@ -1,21 +1,19 @@
 namespace PgCluster.Build;
 
-/// <summary>A part of --all. The parts run one after another, and each has its own verdict.</summary>
+/// <summary>A name by which jobs of --all and --soak are selected or left out.</summary>
 /// <param name="Areas">The areas whose integration tests and Pester files it runs.</param>
 sealed record TestPart(string Name, params string[] Areas)
 {
-    /// <summary>A part that takes longer fails, and must be split.</summary>
-    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(25);
-
     /// <summary>Also has the unit tests of all areas.</summary>
-    public static readonly TestPart Rules = new("rules", "Simulation");
+    public static readonly TestPart Rules = new("rules", TestAreas.Simulation);
 
     /// <summary>The tests of all areas with the trait Lease=short.</summary>
     public static readonly TestPart ShortLeases = new("short-leases");
 
-    public static readonly TestPart Bench = new("bench");
+    public static readonly TestPart Bench = new("bench", TestAreas.Bench);
 
-    static readonly TestPart[] All =
+    /// <summary>In the order of the queue: the longest first, so that both slots stay busy until the end.</summary>
+    public static readonly TestPart[] All =
     [
         Rules,
         new("planted-bugs", "PlantedBugs"),
@@ -43,6 +41,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("upgrade-outages", "UpgradeOutages"),
         new("patroni", "Patroni"),
         new("together", "Together"),
+        new("tour", TestAreas.Tour),
         new("module", "Commands", "Module"),
         new("pipelines", "Pipelines"),
         new("on-call", "OnCall"),
@@ -62,14 +61,19 @@ sealed record TestPart(string Name, params string[] Areas)
         Bench,
     ];
 
-    /// <summary>The parts with these names; all parts if there is no name.</summary>
-    /// <param name="areas">The areas that have integration tests or Pester files.</param>
-    /// <exception cref="BuildException">A name is unknown, or an area is in no part.</exception>
-    public static IReadOnlyList<TestPart> Select(IReadOnlyList<string> names, IEnumerable<string> areas) =>
-        areas.Except(All.SelectMany(part => part.Areas)).FirstOrDefault() is { } area
-            ? throw new BuildException($"the area {area} is in no part of --all; add it to build/TestPart.cs")
-            : names.Count == 0 ? All : [.. names.Select(Named).Distinct()];
+    /// <summary>The named parts, or all if none is named, without those that follow --except.</summary>
+    /// <exception cref="BuildException">A name is unknown.</exception>
+    public static IReadOnlyList<TestPart> Select(string[] words)
+    {
+        TestPart[] named = [.. words.TakeWhile(word => word != "--except").Select(Named)];
+        return [.. (named.Length == 0 ? All : named).Except(words.Skip(named.Length + 1).Select(Named))];
+    }
+
+    public static TestPart Of(TestJob job) => job.Name.EndsWith(ShortLeases.Name, StringComparison.Ordinal) ? ShortLeases : Of(job.Area);
+
+    public static TestPart Of(string area) => Array.Find(All, part => part.Areas.Contains(area))
+        ?? throw new BuildException($"the area {area} is in no part; add it to build/Tests/TestPart.cs");
 
     static TestPart Named(string name) => Array.Find(All, part => part.Name == name)
-        ?? throw new BuildException($"--all has no part '{name}'; the parts are {string.Join(", ", All.Select(part => part.Name))}");
+        ?? throw new BuildException($"there is no part '{name}'; the parts are {string.Join(", ", All.Select(part => part.Name))}");
 }

@@ -6,6 +6,11 @@ namespace PgCluster.Build;
 /// </summary>
 static class TestAreas
 {
+    public const string Bench = "Bench";
+    public const string Pacemaker = "Pacemaker";
+    public const string Simulation = "Simulation";
+    public const string Tour = "Tour";
+
     /// <summary>The areas that install the Debian package on the test hosts.</summary>
     public static readonly string[] OnHosts =
     [
@@ -13,7 +18,7 @@ static class TestAreas
         "HostMajorUpgrade", "AdoptedMajorUpgrade",
     ];
 
-    static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades", "UpgradeOutages"];
+    public static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades", "UpgradeOutages"];
 
     // The longest beginning of a file's path counts.
     static readonly Dictionary<string, string[]> Listed = new(StringComparer.Ordinal)
@@ -146,6 +151,7 @@ static class TestAreas
         ["Runbook"] = ("Maintenance", false),
         ["Switchover"] = ("Switchover", false),
         ["Targets"] = ("Module", false),
+        ["Tour"] = (Tour, false),
         ["Upkeep"] = ("Maintenance", false),
         ["Watching"] = ("Health", false),
         ["Windows"] = ("Windows", false),
@@ -157,13 +163,29 @@ static class TestAreas
     /// <summary>The same of a Pester file.</summary>
     public static bool IsWithoutAgent(string file) => Path.GetFileName(file).Split('.')[0] is "AsyncCmdlet" or "Conventions" or "Help";
 
+    /// <inheritdoc cref="TestJob.Resource"/>
+    public static string? ResourceOf(string job) => job switch
+    {
+        "Examples.Tests" or "Runbook.Tests" => "the playground named demo",
+        "Playground" or "Patroni.Tests" => "the network of a playground's hosts",
+        _ => null,
+    };
+
+    /// <summary>The <see cref="TestJob.Sources"/> of an area's integration tests.</summary>
+    public static string[] SourcesOf(string area) =>
+    [
+        $"tests/Integration/{area}/", "tests/Integration/Fixtures/", "tests/Integration/Integration.csproj", "tests/Integration/xunit",
+        "bench/Shared/", "tests/Unit/Support/FakeTimeProvider.cs", "tests/HandoffDaemon/",
+        .. area is Simulation or "PlantedBugs" ? ["tests/Simulation/"] : Array.Empty<string>(),
+    ];
+
     /// <summary>The area of a Pester file and whether the quick run has it; one that is not listed is a mistake.</summary>
     public static (string Area, bool IsQuick) OfPester(string file)
     {
         var name = Path.GetFileName(file).Split('.')[0];
         return Pester.TryGetValue(name, out var found)
             ? found
-            : throw new BuildException($"{file} has no area: add '{name}' to build/TestAreas.cs");
+            : throw new BuildException($"{file} has no area: add '{name}' to build/Tests/TestAreas.cs");
     }
 
     /// <summary>The patterns for the namespaces of an area. The name of one area can be a prefix of another's.</summary>

@@ -11,7 +11,7 @@ namespace PgCluster.Build;
 /// <param name="Skipped">Tests that did not run.</param>
 sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
 {
-    // What is said of one failed test in the summary; all of it is above, where the test ran.
+    // What is said of one failed test in the summary; all of it is in the log of its job.
     const int MostLines = 20;
     const int LongestLine = 2000;
 
@@ -24,8 +24,7 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
     /// <summary>What did not run, and why.</summary>
     public IReadOnlyList<NotRun> NotRun { get; init; } = [];
 
-    /// <summary>The slowest parts: classes, or files.</summary>
-    public IReadOnlyList<(string Name, double Seconds)> Slowest { get; init; } = [];
+    public TimeSpan Duration { get; init; }
 
     /// <summary>A suite that broke before it could count.</summary>
     public static SuiteResult Broken(string name, string why) => new SuiteResult(name, 0, 0, 0).And(why);
@@ -45,24 +44,29 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
                 .. tests["Skip"]
                     .Select(t => new NotRun((string?)t.Attribute("name") ?? "?", t.Element("reason")?.Value.Trim() ?? "not run"))
             ],
-            Slowest = Longest(tests.SelectMany(t => t).GroupBy(t => (string?)t.Attribute("type") ?? "?")
-                .Select(c => (c.Key, c.Sum(t => (double?)t.Attribute("time") ?? 0)))),
         };
     }
 
-    /// <summary>Reads what Invoke-PesterSuite.ps1 writes: one JSON object a line for each file.</summary>
-    public static SuiteResult FromPester(string name, IEnumerable<string> lines)
+    /// <summary>Reads what Invoke-PesterSuite.ps1 writes.</summary>
+    public static SuiteResult FromJson(string json) =>
+        JsonSerializer.Deserialize<SuiteResult>(json) ?? throw new BuildException("the Pester report is empty");
+
+    /// <summary>The result of a program that is a single test.</summary>
+    public static SuiteResult OfProgram(string name, int? exit) => new SuiteResult(name, exit == 0 ? 1 : 0, 0, 0).WithExit(exit);
+
+    /// <param name="exit">The exit code of the suite's process; null after its timeout.</param>
+    public SuiteResult WithExit(int? exit) => exit switch
     {
-        var files =
-            lines.Select(l => JsonSerializer.Deserialize<PesterFile>(l) ?? throw new BuildException("the Pester report has an empty line"))
-                .ToList();
-        return new SuiteResult(name, files.Sum(f => f.Passed), files.Sum(f => f.Failed), files.Sum(f => f.Skipped))
-        {
-            Failures = [.. files.SelectMany(f => f.Failures)],
-            NotRun = [.. files.SelectMany(f => f.NotRun).Select(n => new NotRun(n, "skipped by the test itself"))],
-            Slowest = Longest(files.Select(f => (f.File, f.Seconds))),
-        };
-    }
+        null => And("timed out"),
+        not 0 when Failed == 0 => And($"ended with exit code {exit}"),
+        _ => Passed + Failed + Skipped == 0 ? And("selected no test") : this,
+    };
+
+    /// <summary>Fails if a test was skipped, unless it does not apply to these servers or this user.</summary>
+    public SuiteResult RequireComplete() =>
+        NotRun.FirstOrDefault(test => !test.Why.StartsWith("not applicable: ", StringComparison.Ordinal)) is { } first
+            ? And($"{first.Name} did not run: {first.Why}; provide what it needs, or leave its part out with --except")
+            : this;
 
     /// <summary>The same with one failure more, of the suite itself.</summary>
     public SuiteResult And(string why) => this with { Failed = Failed + 1, Failures = [.. Failures, $"{Name}: {why}"] };
@@ -70,9 +74,6 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
     /// <summary>The line people read.</summary>
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"{Name}: {Passed} passed, {Failed} failed, {Skipped} skipped");
-
-    static (string Name, double Seconds)[] Longest(IEnumerable<(string Name, double Seconds)> parts) =>
-        [.. parts.OrderByDescending(p => p.Seconds).Take(10)];
 
     /// <summary>The name and the message: whoever reads only the end of a long log sees why.</summary>
     static string FailureOf(XElement test)
@@ -84,8 +85,6 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
     }
 
     static string Shortened(string line) => line.Length <= LongestLine ? line : string.Concat(line.AsSpan(0, LongestLine), " ...");
-
-    sealed record PesterFile(string File, double Seconds, int Passed, int Failed, int Skipped, string[] Failures, string[] NotRun);
 }
 
 /// <summary>Something that was not run.</summary>

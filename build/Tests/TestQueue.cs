@@ -1,0 +1,39 @@
+namespace PgCluster.Build;
+
+/// <summary>Runs jobs in their order, two at a time. More than two busy clusters miss the shipped timeouts on two cores.</summary>
+static class TestQueue
+{
+    const int Slots = 2;
+
+    /// <param name="agent">The compilation of the agent, which occupies one slot.</param>
+    public static async Task RunAsync(IEnumerable<TestJob> jobs, Task agent, Func<TestJob, Task> run)
+    {
+        var waiting = jobs.OrderBy(job => job.IsAlone).ToList();
+        List<(Task Task, TestJob? Job)> running = [(agent, null)];
+        try
+        {
+            while (running.Count > 0 || waiting.Count > 0)
+            {
+                if (!running.Exists(one => one.Task.IsCompleted) && waiting.Find(MayStart) is { } next)
+                {
+                    waiting.Remove(next);
+                    running.Add((run(next), next));
+                    continue;
+                }
+
+                var ended = await Task.WhenAny(running.Select(one => one.Task));
+                running.RemoveAll(one => one.Task == ended);
+                await ended;
+            }
+        }
+        finally
+        {
+            await Task.WhenAll(running.Select(one => one.Task)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        bool MayStart(TestJob job) => running.Count < Slots && running.TrueForAll(other => MayOverlap(job, other.Job));
+    }
+
+    static bool MayOverlap(TestJob job, TestJob? other) =>
+        !job.IsAlone && (other is null ? !job.NeedsAgent : !other.IsAlone && (job.Resource is null || job.Resource != other.Resource));
+}

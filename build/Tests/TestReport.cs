@@ -1,0 +1,71 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace PgCluster.Build;
+
+/// <summary>Prints the progress of a run, what failed, what was left out, and the total as the last line.</summary>
+/// <param name="results">At first, the results that an earlier run has recorded.</param>
+sealed class TestReport(TestSelection selection, IReadOnlyList<TestJob> jobs, List<SuiteResult> results, TextWriter log)
+{
+    readonly int _resumed = results.Count;
+    readonly Stopwatch _clock = new();
+
+    public SuiteResult Total => new("Total", results.Sum(r => r.Passed), results.Sum(r => r.Failed), results.Sum(r => r.Skipped));
+
+    public void Begin(TestJob job)
+    {
+        _clock.Start();
+        log.WriteLine($"{Format(_clock.Elapsed)} starting {job.Name}");
+    }
+
+    public void End(SuiteResult result)
+    {
+        lock (results)
+        {
+            results.Add(result);
+            log.WriteLine($"{Format(_clock.Elapsed)} [{results.Count}/{jobs.Count}] {result}, in {Format(result.Duration)}");
+        }
+    }
+
+    public void Summarize(string agent)
+    {
+        foreach (var result in results.Where(r => r.NotRun.Count + r.Notes.Count + r.Failures.Count > 0).OrderBy(r => r.Failed > 0))
+        {
+            string[] lines =
+            [
+                $"{result}", .. result.NotRun.Select(test => $"  skipped: {test.Name} ({test.Why})"),
+                .. result.Notes.Select(note => $"  note: {note}"), .. result.Failures.Select(failure => $"  failed: {failure}"),
+            ];
+            log.WriteLine();
+            Array.ForEach(lines, log.WriteLine);
+        }
+
+        log.WriteLine();
+        log.WriteLine($"This run used {agent}. Its logs are in artifacts/test-results.");
+        if (_resumed > 0)
+        {
+            log.WriteLine($"{_resumed} of {jobs.Count} jobs had passed earlier with the same inputs.");
+        }
+
+        if (selection.IsOnlyTour)
+        {
+            log.WriteLine("Left out: real hosts, major upgrades, Pacemaker, Patroni, network faults, and the integration tests.");
+            log.WriteLine("./build.sh test --all runs them, with the native agent.");
+        }
+
+        List("Parts left out", TestPart.All.Except(selection.Parts).Select(part => part.Name));
+        List("Left out for lack of time", jobs.Select(job => job.Name).Except(results.Select(result => result.Name)));
+        List("Failed parts", jobs.Where(job => results.Exists(r => r.Name == job.Name && r.Failed > 0)).Select(j => TestPart.Of(j).Name));
+        log.WriteLine(Total);
+    }
+
+    void List(string heading, IEnumerable<string> names)
+    {
+        if (string.Join(", ", names.Distinct()) is { Length: > 0 } text)
+        {
+            log.WriteLine($"{heading}: {text}");
+        }
+    }
+
+    static string Format(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{(int)time.TotalMinutes}:{time.Seconds:00}");
+}

@@ -1,0 +1,98 @@
+using System.Diagnostics;
+
+namespace PgCluster.Build;
+
+/// <summary>One run of <c>./build.sh test</c>: finds the selected jobs, runs those that have not passed yet, and reports.</summary>
+sealed class TestRun(Repository repository, string? pwsh, TestSelection selection, TextWriter log)
+{
+    readonly TestEquipment _equipment = new(repository, selection, log);
+    readonly Stopwatch _clock = Stopwatch.StartNew();
+
+    /// <summary>True when no test failed.</summary>
+    public async Task<bool> RunAsync(CancellationToken cancellationToken)
+    {
+        var jobs = await FindJobsAsync(cancellationToken);
+        var store = selection.IsProof ? await OpenStoreAsync(jobs, cancellationToken) : null;
+        var earlier = jobs.ToDictionary(job => job, job => store?.FindPassed(job));
+        var report = new TestReport(selection, jobs, [.. earlier.Values.OfType<SuiteResult>()], log);
+        if (jobs.FindAll(job => earlier[job] is null) is [_, ..] pending && !IsLate)
+        {
+            await _equipment.PrepareAsync(pending, keepsLogs: pending.Count < jobs.Count, cancellationToken);
+            await TestQueue.RunAsync(pending, _equipment.AddAgentAsync(pending, cancellationToken), async job =>
+            {
+                if (!IsLate)
+                {
+                    report.Begin(job);
+                    var result = await RunAsync(job, cancellationToken);
+                    report.End(store?.Record(job, result.RequireComplete()) ?? result);
+                }
+            });
+        }
+
+        if (report.Total.Failed == 0 && selection.Depth == TestDepth.Soak)
+        {
+            // The next soak run draws new seeds.
+            jobs.ForEach(job => store?.Forget(job));
+        }
+
+        if (report.Total.Failed == 0 && selection.Parts.Count == TestPart.All.Length
+            && selection is { Servers: { } release, Depth: { } depth and not TestDepth.Soak, Areas.Count: 0, StartsWithin: null })
+        {
+            await new ServerTable(repository, log).WriteAsync(release, depth, report.Total, cancellationToken);
+        }
+
+        report.Summarize(_equipment.AgentKind);
+        return report.Total.Failed == 0;
+    }
+
+    bool IsLate => _clock.Elapsed > selection.StartsWithin;
+
+    async Task<List<TestJob>> FindJobsAsync(CancellationToken cancellationToken)
+    {
+        var xunit = new XunitSuite(repository, selection, _equipment.Variables);
+        List<TestJob?> jobs = selection.IsOnlyTour ? [Seeds()] : [.. await xunit.IntegrationJobsAsync(log, cancellationToken)];
+        if (selection.Servers is null)
+        {
+            jobs.Add(xunit.UnitJob());
+            jobs.AddRange(new PesterSuite(repository, selection, pwsh).Jobs());
+            jobs.AddRange(new BenchRound(repository, selection, _equipment.Variables).Jobs());
+        }
+
+        var byPart = jobs.OfType<TestJob>().ToLookup(TestPart.Of);
+        return selection.Parts.SelectMany(part => byPart[part]).ToList() is [_, ..] selected
+            ? selected
+            : throw new BuildException("no test is selected");
+    }
+
+    TestJob Seeds()
+    {
+        var simulator = Path.Combine(repository.Output("Simulation"), "PgCluster.Tests.Simulation.dll");
+        return new("seeds", TestAreas.Simulation, async (output, token) =>
+            SuiteResult.OfProgram("seeds", await Tool.RunAsync(simulator, ["run", "1", "16"], output, selection.JobTimeout, token)));
+    }
+
+    async Task<ResultStore> OpenStoreAsync(List<TestJob> jobs, CancellationToken cancellationToken)
+    {
+        var listed = await Tool.ReadAsync(
+            "git", ["-C", repository.Root, "ls-files", "-z", "--cached", "--others", "--exclude-standard"], log, cancellationToken);
+        var inputs = new JobInputs(listed.Split('\0').Distinct().Where(path => File.Exists(repository.Path(path)))
+            .ToDictionary(path => path, path => File.ReadAllText(repository.Path(path))));
+        var machine = await _equipment.DescribeMachineAsync(cancellationToken);
+        var digests = jobs.ToDictionary(job => job, job => inputs.DigestOf(job.Sources, machine));
+        return new(repository.TestResult(selection.Depth == TestDepth.All ? "all" : "soak"), job => digests[job]);
+    }
+
+    async Task<SuiteResult> RunAsync(TestJob job, CancellationToken cancellationToken)
+    {
+        var began = _clock.Elapsed;
+        await using var file = job.ShowsOutput ? null : File.CreateText(repository.TestResult(job.Name + ".log"));
+        try
+        {
+            return await job.RunAsync(file ?? log, cancellationToken) with { Duration = _clock.Elapsed - began };
+        }
+        catch (BuildException e)
+        {
+            return SuiteResult.Broken(job.Name, e.Message);
+        }
+    }
+}

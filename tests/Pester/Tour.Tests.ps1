@@ -1,0 +1,307 @@
+# One cluster with TLS, backups and the shipped settings, taken through every cmdlet that a playground can serve. Each step builds on the
+# previous ones. TourCoverageTests in tests/Unit lists the remaining cmdlets.
+
+BeforeAll {
+    . (Join-Path $PSScriptRoot 'Common.ps1')
+    . (Join-Path $PSScriptRoot 'Incidents.ps1')
+    Import-Module (Get-PackedModule)
+    $WarningPreference, $ConfirmPreference = 'SilentlyContinue', 'None'
+    $name = "tour$PID"
+    $playground = New-PgPlayground $name -Tls -Backup -TimeoutSec 240
+    $session = $playground | Connect-PgCluster
+    $env:PGPASSFILE, $env:PGUSER, $env:PGDATABASE = $playground.PasswordFile, 'postgres', 'app'
+
+    # Runs a step while four clients commit through the pooler, and compares their ledger with the table afterwards.
+    function Use-Writer([scriptblock] $Step, [switch] $AllowError) {
+        $gap = Measure-PgWriteGap $Step -Writers 4 -PauseBetweenCommits 50ms
+        $gap.Commits | Should -BeGreaterThan 0
+        $gap.LostCommits, $gap.DoubledCommits, $gap.HungWriters | Should -Be 0, 0, 0
+        if (-not $AllowError) { $gap.Errors | Should -BeNullOrEmpty }
+    }
+
+    function Assert-Success {
+        $reports = @($input | Where-Object { $_ -is [PgCluster.OperationReport] })
+        $reports.Outcome | Select-Object -Unique | Should -Be Succeeded -Because "$($reports.Error)"
+    }
+
+    # Runs SQL as an application does: with libpq, in a new session through the pooler.
+    function Invoke-Client([string] $Sql, [string] $Uri = $playground.ClientUri) {
+        $output = psql -XqAt -c $Sql $Uri 2>&1
+        if ($LASTEXITCODE) { throw "$output" }
+        $output
+    }
+
+    function Get-Primary { Get-PgClusterNode | Where-Object Role -EQ Primary }
+
+    function Get-Standby { Get-PgClusterNode | Where-Object Role -EQ Standby | Select-Object -Last 1 }
+
+    function Get-Value([string] $Sql) { (Get-PgClusterNode | Invoke-PgQuery "SELECT ($Sql) AS value").value }
+
+    function Get-Backend([string] $Type) { (Invoke-PgQuery 'SELECT pid FROM pg_stat_activity WHERE backend_type = $1' $Type).pid }
+}
+
+AfterAll {
+    $env:PGPASSFILE = $env:PGUSER = $env:PGDATABASE = $null
+    Stop-Client
+    Save-Log $playground
+    Get-PgPlayground "$name*" | Remove-PgPlayground
+}
+
+Describe 'A tour of one cluster' -Tag Cluster {
+    It 'connects, and shows the nodes, poolers and daemons' {
+        Wait-Until { Get-PgBackup } 'the first backup' 120
+        Wait-Healthy
+        (Get-PgPlayground $name).Running | Should -BeTrue
+        $null = Select-PgCluster $name
+        (Get-PgClusterSession | Where-Object IsDefault).Id | Should -Be $session.Id
+        (Get-PgCluster).Primary | Should -Be pg01
+        (Get-PgClusterNode).Role | Should -Be Primary, Standby, Standby
+        (Get-PgPooler).PointsTo | Should -Be (@("127.0.0.1:$((Get-Primary).Port)") * 4)
+        Get-PgDaemon | Should -HaveCount 7
+        Show-PgCluster -Once 6>&1 | Out-String | Should -Match 'pg01 +Primary'
+        Invoke-Client 'SELECT pg_is_in_recovery()' (Get-PgConnectionString -User app) | Should -Be f
+    }
+
+    It 'judges the health by quorum, and routes a read to a standby that has the commit' {
+        (Get-PgQuorum).HasQuorum | Should -BeTrue
+        (Get-PgNodeHealth).Consensus | Should -Be Healthy, Healthy, Healthy
+        Test-PgDurability | Should -BeTrue
+        Invoke-Client 'CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders SELECT generate_series(1, 100)'
+        $written = Invoke-Client 'SELECT pg_current_wal_flush_lsn()'
+        Wait-Until { (Get-PgSyncedNode -PastLsn $written).Role -eq 'Standby' } 'a standby with the commit'
+        (Get-PgSyncedNode -PastLsn $written | Invoke-PgQuery 'SELECT count(*) FROM orders WHERE id > @id' @{ id = 40 }).count | Should -Be 60
+        { Invoke-PgQuery 'DELETE FROM orders WHERE id = @id' @{ orderId = 5 } } | Should -Throw -ErrorId 'InvalidArgument,*'
+    }
+
+    It 'runs a planned failover without a client error, and records it' {
+        Test-PgFailover pg02 | Should -BeTrue
+        Use-Writer { Invoke-PgFailover pg02 -Reason 'kernel update' | Assert-Success }
+        Invoke-Client 'SELECT inet_server_port()' | Should -Be (Get-PgClusterNode pg02).Port
+        $report = Get-PgClusterHistory | Where-Object Why -EQ 'kernel update'
+        (Wait-PgOperation $report.Id).NewPrimary | Should -Be pg02
+        (Watch-PgPrimary | Select-Object -First 1).Primary | Should -Be pg02
+        (Watch-PgCluster | Select-Object -First 1).Node | Should -Be pg02
+        ($report | Get-PgClusterLog).Node | Should -Contain pg02
+        $null = $report | Export-PgClusterReport "$TestDrive/failover.html"
+        "$TestDrive/failover.html" | Should -FileContentMatch 'kernel update'
+    }
+
+    It 'schedules a failover, and cancels it' {
+        Wait-Healthy
+        { Invoke-PgFailover -At $null } | Should -Throw -ErrorId 'InvalidArgument,*'
+        $scheduled = Invoke-PgFailover -At (Get-Date).AddHours(8)
+        (Get-PgScheduledOperation).Id | Should -Be $scheduled.Id
+        Remove-PgScheduledOperation $scheduled.Id
+        Get-PgScheduledOperation | Should -BeNullOrEmpty
+    }
+
+    It 'pauses and restarts a pooler under its clients' {
+        Use-Writer {
+            (Suspend-PgPooler app -ExpirySec 30 -PassThru).State | Should -Be Paused
+            Wait-Until { (Get-PgPooler app).ClientsWaiting -eq 4 } 'the writers to wait'
+            (Resume-PgPooler app -PassThru).State | Should -Be Active
+            $restart = Restart-PgPooler app
+            $restart.NewPid | Should -Not -Be $restart.OldPid
+        }
+    }
+
+    It 'finds and terminates a blocking session' {
+        $null = Start-Client 'BEGIN; LOCK orders;'
+        Wait-Until { Get-PgActivity | Where-Object Query -Like 'LOCK*' } 'the lock'
+        $reader = Start-Client 'SELECT FROM orders; \q'
+        Wait-Until { Get-PgActivity | Where-Object IsRootBlocker } 'a blocked reader'
+        Get-PgActivity | Where-Object IsRootBlocker | Stop-PgActivity | Assert-Success
+        Wait-Until { $reader.HasExited } 'the reader to finish'
+        Stop-Client
+    }
+
+    It 'changes, compares, imports and resets settings' {
+        Use-Writer {
+            Set-PgClusterSetting @{ work_mem = '8MB' } | Assert-Success
+            Get-Value "current_setting('work_mem')" | Should -Be '8MB', '8MB', '8MB'
+            $file = Export-PgClusterSetting "$TestDrive/settings.conf"
+            Reset-PgClusterSetting work_mem | Assert-Success
+            (Get-PgClusterSetting work_mem).Value | Should -Be '4MB'
+            (Compare-PgClusterSetting $file).Name | Should -Contain work_mem
+            Import-PgClusterSetting $file | Assert-Success
+            Invoke-Client 'SHOW work_mem' | Should -Be '8MB'
+        }
+    }
+
+    It 'adds, removes and replaces access rules' {
+        $rule, $direct = 'host postgres app all reject', "postgresql://app@127.0.0.1:$((Get-Standby).Port)/postgres"
+        Use-Writer {
+            Add-PgClusterAccess $rule | Assert-Success
+            { Invoke-Client 'SELECT 1' $direct } | Should -Throw '*pg_hba.conf*'
+            Remove-PgClusterAccess $rule | Assert-Success
+            Invoke-Client 'SELECT 1' $direct | Should -Be 1
+            Set-PgClusterAccess (@($rule) + (Get-PgClusterAccess | Where-Object Position).Rule) | Assert-Success
+            { Invoke-Client 'SELECT 1' $direct } | Should -Throw '*pg_hba.conf*'
+        }
+    }
+
+    It 'elects a standby after a crash, rewinds the old primary, and finds the row that only it had' {
+        Wait-Healthy
+        $old = Get-Primary
+        (Invoke-PgElection -WhatIf 6> $null).Vouched | Should -BeTrue
+        Use-Writer -AllowError {
+            $senders, $postmaster = (Get-Backend walsender), (Get-Content "$(Get-DataDirectory $old.Name)/postmaster.pid" -TotalCount 1)
+            $sql = 'SET synchronous_commit = local; INSERT INTO orders VALUES (-1)'
+            sh -c "kill -STOP $senders; psql -Xq -h 127.0.0.1 -p $($old.Port) -c '$sql'; kill -KILL $postmaster $senders"
+            Wait-Until { (Get-PgCluster).Primary -notin $null, $old.Name } 'an election' 60
+        }
+        ($old | Wait-PgClusterNode).Role | Should -Be Standby
+        Get-Value 'SELECT count(*) FROM orders' | Should -Be 100, 100, 100
+        (Get-PgLostWrite $old.Name | Where-Object Table -Like '*orders').Sql | Should -Match 'INSERT.*-1'
+    }
+
+    It 'plans roles by failure domain, and moves the role of a node that is handed over' {
+        $nodes = @{ name = 'a'; role = 'primary'; failure_domain = 'east' }, @{ name = 'b'; failure_domain = 'east' },
+            @{ name = 'c'; failure_domain = 'west' }, @{ name = 'd'; failure_domain = 'north' }
+        (($nodes | Get-PgRolePlan).Members | Where-Object After -EQ Voter).Node | Sort-Object | Should -Be a, c, d
+        Wait-Healthy
+        $node = (Get-Standby).Name
+        Use-Writer {
+            Set-PgClusterNode $node -Weight 10 -FailureDomain west | Assert-Success
+            (Get-PgClusterNode $node).FailureDomain | Should -Be west
+            Invoke-PgHandover $node 'new disk' | Assert-Success
+            Invoke-Client 'SHOW synchronous_standby_names' | Should -Not -Match $node
+            $null = Resume-PgClusterNode $node
+            ((Invoke-PgRoleAdjustment).Members | Where-Object Node -EQ $node).After | Should -Be Voter
+        }
+    }
+
+    It 'suspends, stops, starts, restarts and maintains a standby' {
+        Wait-Healthy
+        $node = Get-Standby
+        Use-Writer {
+            $null = Suspend-PgClusterNode $node 'new memory'
+            (Get-PgCluster).SuspendedNodes.Name | Should -Be $node.Name
+            Stop-PgClusterNode $node | Assert-Success
+            (Get-PgClusterNode $node).State | Should -Be Stopped
+            Start-PgClusterNode $node | Assert-Success
+            $null = (Get-PgCluster).SuspendedNodes | Resume-PgClusterNode
+            $started = ($node | Wait-PgClusterNode | Invoke-PgQuery 'SELECT pg_postmaster_start_time() AS at').at
+            (Invoke-PgMaintenance $node { Restart-PgClusterNode $_ | Assert-Success }).Succeeded | Should -BeTrue
+            ($node | Invoke-PgQuery 'SELECT pg_postmaster_start_time() AS at').at | Should -BeGreaterThan $started
+        }
+    }
+
+    It 'removes a node, adds it with an empty disk, cancels its base backup, and repairs it' {
+        Wait-Healthy
+        $node = Get-Standby
+        $data, $checkpointer = (Get-DataDirectory $node.Name), (Get-Backend checkpointer)
+        $http = [regex]::Match((Get-Content $playground.ConfigFile -Raw), "(?s)name = `"$($node.Name)`".*?http = `"(.*?)`"").Groups[1].Value
+        Use-Writer {
+            Remove-PgClusterNode $node -StopServer | Assert-Success
+            (Get-PgClusterNode).Name | Should -Not -Contain $node.Name
+            Wait-Until { -not (Test-Path "$data/postmaster.pid") } 'the server to stop'
+            find $data -mindepth 1 -delete
+
+            # A base backup waits for a checkpoint.
+            sh -c "kill -STOP $checkpointer"
+            try {
+                Add-PgClusterNode $node.Name $node.Host -Port $node.Port -Agent $node.Agent -Http $http -DataDirectory $data -NoWait | Assert-Success
+                Wait-Until { (Get-PgClusterNode $node).Job } 'the base backup to begin' 60
+                Stop-PgClusterJob $node
+                (Get-PgClusterNode $node).Job | Should -BeNullOrEmpty
+            }
+            finally { sh -c "kill -CONT $checkpointer" }
+            Repair-PgClusterNode $node | Assert-Success
+        }
+        Get-Value 'SELECT count(*) FROM orders' | Should -Be 100, 100, 100
+    }
+
+    It "replaces the leader's agent in place, which then uses a new notification receiver" {
+        Wait-Healthy
+        $primary = (Get-Primary).Name
+        $daemon, $received = (Get-PgDaemon "supervise-$primary"), "$($playground.Path)/$primary/notification.json"
+        Add-Content $playground.ConfigFile "`n[[notifications]]`nname = 'file'`ntype = 'program'`ncommand = ['/usr/bin/tee', '$received']"
+        Use-Writer {
+            (Test-PgDaemonUpgrade $daemon.Name).Succeeded | Should -BeTrue
+            Update-PgDaemon $daemon.Name -DrainTimeoutSec 1 | Assert-Success
+        }
+        (Get-PgDaemon $daemon.Name).Pid -ne $daemon.Pid | Should -BeTrue
+        (Get-PgCluster).Primary | Should -Be $primary
+        Test-PgNotification -Node $primary -ConfigFile $playground.ConfigFile | Should -BeTrue
+        $received | Should -FileContentMatch $name
+    }
+
+    It 'takes, tests and removes backups' {
+        $first = (Get-PgBackup)[0]
+        Use-Writer { (Backup-PgCluster -Type Full | Test-PgBackup).Passed | Should -BeTrue }
+        $null = $first | Remove-PgBackup
+        (Get-PgBackup).Label | Should -Not -Contain $first.Label
+    }
+
+    It 'restores the cluster to the time before a table was dropped' {
+        Invoke-Client 'INSERT INTO orders VALUES (101)'
+        $before = (Invoke-PgQuery 'SELECT clock_timestamp() AS at').at
+        Invoke-Client 'DROP TABLE orders'
+        Restore-PgCluster $before | Assert-Success
+        Invoke-Client 'SELECT count(*) FROM orders' | Should -Be 101
+        Get-Item "$($playground.Path)/*/*before-restore*" | Should -Not -BeNullOrEmpty
+        $null = Complete-PgClusterRestore
+        Get-Item "$($playground.Path)/*/*before-restore*" | Should -BeNullOrEmpty
+        Wait-Healthy
+    }
+
+    It 'releases the cluster, and adopts it again' {
+        Use-Writer {
+            Unregister-PgCluster | Assert-Success
+            Invoke-Client 'SELECT count(*) FROM pg_replication_slots' | Should -Be 0
+            Initialize-PgCluster | Assert-Success
+            Invoke-Client 'SELECT count(*) FROM pg_replication_slots' | Should -Be 2
+        }
+    }
+
+    It 'moves the live application to another database' {
+        Wait-Healthy
+        Invoke-PgQuery 'CREATE DATABASE app_new OWNER app'
+        $old, $new = 'app', 'app_new' | ForEach-Object { "postgresql://postgres@127.0.0.1:$((Get-Primary).Port)/$_" }
+        $limit = @{ HelloWindow = 0.5 }
+        Use-Writer {
+            Compare-PgDatabase $old $new | Should -Not -BeNullOrEmpty
+            $null = New-PgSwitchover $old $new -CopySchema -Limit $limit
+            Test-PgSwitchover $old $new -Limit $limit | Should -BeTrue
+            Stop-PgSwitchover $old $new -Reason 'not yet' -Limit $limit
+            (Get-PgSwitchoverLog $old $new).Type | Should -Contain cancel
+            (Reset-PgSwitchover $old $new -Limit $limit).State | Should -Be Idle
+            Start-PgSwitchover $old $new -Wait -Limit $limit | Assert-Success
+            (Get-PgSwitchover $old $new).State | Should -Be Done
+            (Complete-PgSwitchover $old $new).WayBack | Should -BeFalse
+        }
+        Invoke-Client 'SELECT current_database(), count(*) FROM orders' | Should -Be 'app_new|101'
+    }
+
+    It 'holds an election on request when the leader is lost in maintenance mode' {
+        $old = (Get-Primary).Name
+        $null = Suspend-PgCluster 10m 'new switches'
+        (Get-PgCluster).Suspension | Should -Not -BeNullOrEmpty
+        Stop-PgDaemon "supervise-$old"
+        Stop-Postmaster $old KILL
+        (Get-PgClusterNode $old).State | Should -Be Unreachable
+        Wait-Until { -not (Invoke-PgElection -WhatIf 6> $null).Leader } 'the leader lease to expire' 60
+        Invoke-PgElection | Assert-Success
+        $null = Resume-PgCluster
+        (Get-PgCluster).Suspension | Should -BeNullOrEmpty
+        Invoke-Client 'INSERT INTO orders VALUES (102); SELECT count(*) FROM orders' | Should -Be 102
+        (Test-PgCluster -Check AgentAnswers -Detailed | Where-Object Status -EQ Failed).Node | Should -Be $old
+    }
+
+    It 'writes the configuration and the certificates of another cluster' {
+        New-PgClusterConfig | Set-Content "$TestDrive/cluster.toml"
+        $certificates = New-PgClusterCertificate "$TestDrive/cluster.toml" "$TestDrive/ca"
+        $certificates.Name | Should -Contain pg01
+        $certificates.Path | Should -Exist
+    }
+
+    It 'disconnects, and removes the playground with its processes' {
+        Save-Log $playground
+        Disconnect-PgCluster $session
+        $session.IsOpen | Should -BeFalse
+        Remove-PgPlayground $name
+        $playground.Path | Should -Not -Exist
+        { Invoke-Client 'SELECT 1' } | Should -Throw
+    }
+}
