@@ -44,7 +44,9 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public bool IsArmed { get; private set; }
 
-    public bool CanFreeze => true;
+    public bool IsKilled { get; private set; }
+
+    public bool CanFreeze => !IsKilled;
 
     public SimulatedProcess Process => _process;
 
@@ -63,7 +65,26 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
         _process.Post(Ms(100), () => _stalls--);
     }
 
-    public Task EnsureAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    /// <summary>Nothing enforces the deadlines until an agent starts another watchdog, which reads them from the shared file.</summary>
+    public void KillProcess()
+    {
+        if (!IsKilled)
+        {
+            IsKilled = true;
+            Stall();
+        }
+    }
+
+    public Task EnsureAsync(CancellationToken cancellationToken)
+    {
+        if (IsKilled)
+        {
+            IsKilled = false;
+            Continue();
+        }
+
+        return Task.CompletedTask;
+    }
 
     public Task ConfirmAsync(int postmaster, CancellationToken cancellationToken) => Task.CompletedTask;
 

@@ -36,6 +36,8 @@ internal static class AdmissionScenarios
         new(Shipped.With("pg2", Asynchronous), new("failover-to-a-node-with-another-file", ChangePolicyAsync)),
         new(ClusterSetup.Shipped(2), new("ignored-list-takes-effect-later", IgnoreListAsync)),
         new(ClusterSetup.Shipped(2), new("restore-of-etcd-revives-a-stalled-leader", ReviveLeaderAsync) { DestroysState = true }),
+        new(Shipped, new("killed-watchdog-is-replaced", ReplaceWatchdogAsync)),
+        new(Shipped, Catalogue.Named("watchdog-killed-and-agent-frozen")),
         new(Shipped, new("primary-stopped-and-started", StopAndStartAsync)),
         new(Manual, new("restore-of-etcd-erases-a-promotion", ErasePromotionAsync) { DestroysState = true }),
         new(Shipped, new("standbys-reloaded-without-etcd", ReloadStandbysAsync)),
@@ -91,6 +93,19 @@ internal static class AdmissionScenarios
             var primary = scene.Cluster.Nodes.Single(node => node.Server.AcceptsWrites);
             await HostFaults.WhileOffAsync(primary, () => meanwhile(primary));
         }
+    }
+
+    /// <summary>The next round must start another watchdog, which then fences the server of the frozen agent.</summary>
+    private static async Task ReplaceWatchdogAsync(Scene scene)
+    {
+        scene.Victim.Guard.KillProcess();
+        await scene.SparingPrimaryAsync(async () => await scene.WaitAsync(Seconds(2), Seconds(3)));
+        if (scene.Victim.Guard.IsKilled)
+        {
+            scene.World.Fail($"{Violation.UnfencedPrimary}: the agent has not started another watchdog");
+        }
+
+        await scene.WhileAsync("agent-frozen", scene.HoldAsync);
     }
 
     private static NodeConfig BarThird(NodeConfig node) => node with { NoFailover = node.Name == "pg3" };

@@ -16,6 +16,8 @@ internal static class HostFaults
         .. Local.Select(fault => fault with { IsLocal = true }),
         new("power-cut", scene => PowerCutAsync(scene, () => { })),
         new("watchdog-stalled", StallWatchdogAsync) { Applies = NeedsStandby },
+        new("watchdog-killed", scene => scene.DuringAsync(scene.Victim.Guard.KillProcess, () => { })) { Applies = NeedsStandby },
+        new("watchdog-killed-and-agent-frozen", KillWatchdogAndFreezeAgentAsync) { Applies = NeedsStandby, Outage = LeaseAndElection },
         new("agent-and-watchdog-stalled", StallAgentAndWatchdogAsync) { Applies = NeedsStandby, Outage = LeaseAndElection },
     ];
 
@@ -87,6 +89,12 @@ internal static class HostFaults
 
     private static Task StallAgentAndWatchdogAsync(Scene scene) =>
         StallWatchdogAsync(scene with { HoldAsync = () => OfAgentAsync(scene, agent => agent.Freeze(), agent => agent.Thaw()) });
+
+    private static Task KillWatchdogAndFreezeAgentAsync(Scene scene)
+    {
+        scene.Victim.Guard.KillProcess();
+        return OfAgentAsync(scene, agent => agent.Freeze(), agent => agent.Thaw());
+    }
 
     private static async Task RestartAgentAsync(Scene scene)
     {
