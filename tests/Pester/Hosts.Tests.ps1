@@ -47,7 +47,7 @@ Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
         @($seen.Rejected) -match 'login rejected' | Should -HaveCount 3
     }
 
-    It 'hands the primary over when its host reboots, and disturbs no other pooler when any host does' {
+    It 'hands the primary over when its host reboots, and disturbs no other pooler when any host does' -Tag Guarantee=reboot {
         $seen.Reboots.WasPrimary | Should -Be $true, $true, $true, $false
         $seen.Reboots | ForEach-Object { Assert-Undisturbed $_ }
     }

@@ -7,6 +7,7 @@ namespace PgCluster.Tests.Integration.Dependencies;
 public sealed class NewSessionTests
 {
     [Fact]
+    [Trait("Guarantee", "no-sessions")]
     public async Task A_primary_that_cannot_start_sessions_is_replaced_although_its_open_sessions_write()
     {
         await using var lab = await PrivateLab.StartAsync();

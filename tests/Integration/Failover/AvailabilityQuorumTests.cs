@@ -11,6 +11,7 @@ public sealed class AvailabilityQuorumTests(ShortDeadlinesLab lab) : IClassFixtu
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Guarantee", "availability")]
     public async Task No_standby_replaces_a_primary_that_has_acknowledged_commits_alone()
     {
         var nodes = await lab.SettledNodesAsync();
@@ -32,6 +33,7 @@ public sealed class AvailabilityQuorumTests(ShortDeadlinesLab lab) : IClassFixtu
     }
 
     [Fact]
+    [Trait("Guarantee", "lost-successor")]
     public async Task A_primary_that_is_lost_right_after_its_promotion_is_replaced()
     {
         var nodes = await lab.SettledNodesAsync();

@@ -12,6 +12,8 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
 
     [Fact]
     [Trait("Run", "all")]
+    [Trait("Guarantee", "availability")]
+    [Trait("Guarantee", "lost-standby")]
     public async Task A_lost_synchronous_standby_is_replaced_and_without_any_commits_go_on()
     {
         await lab.WaitUntilSoundAsync();
@@ -106,6 +108,7 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
 
     [Fact]
     [Trait("Run", "all")]
+    [Trait("Guarantee", "availability")]
     public async Task A_killed_primary_is_replaced_by_one_with_a_list_of_its_own()
     {
         await lab.WaitUntilSoundAsync();

@@ -15,6 +15,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
     private string Snapshot => Path.Combine(lab.Info.Path, "snapshot");
 
     [Fact]
+    [Trait("Guarantee", "reverted-disk")]
     public async Task A_primary_that_returns_with_less_wal_than_is_on_record_does_not_lead()
     {
         var nodes = await RollPrimaryBackAsync("recorded");
@@ -67,6 +68,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
     }
 
     [Fact]
+    [Trait("Guarantee", "etcd-restore")]
     public async Task After_a_restore_of_etcd_the_node_with_the_most_wal_leads_and_the_poolers_follow()
     {
         var first = (await lab.SettledNodesAsync())[0];

@@ -280,9 +280,10 @@ public class ClusterLab : IAsyncLifetime
     /// Writers that commit as an application does, through its pooler. They rest between commits: what is under test needs the processors
     /// as well.
     /// </summary>
-    internal Task<WriteGapMeter> StartWritersAsync(int writers) =>
-        WriteGapMeter.StartAsync(
-            new WriteGapOptions { Uri = Info.ClientUri, Writers = writers, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
+    internal Task<WriteGapMeter> StartWritersAsync(int writers) => StartWritersAsync(Info.ClientUri, writers);
+
+    internal static Task<WriteGapMeter> StartWritersAsync(string uri, int writers) =>
+        WriteGapMeter.StartAsync(new() { Uri = uri, Writers = writers, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
 
     /// <summary>Writes one row through a pooler and reads which server took it.</summary>
     public async Task<int> WriteThroughAsync(string pooler)

@@ -15,6 +15,7 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Guarantee", "etcd-outage")]
     public async Task A_lost_store_stops_no_write_while_all_agents_answer()
     {
         await lab.WaitUntilSoundAsync();
@@ -66,6 +67,7 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
     }
 
     [Fact]
+    [Trait("Guarantee", "etcd-outage")]
     public async Task Without_the_word_of_one_agent_the_leader_stops_in_time_and_serves_reads()
     {
         await lab.WaitUntilSoundAsync();

@@ -22,6 +22,7 @@ public sealed class LostHostTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Guarantee", "lost-host")]
     public Task A_primary_whose_host_is_cut_off_silently_is_fenced_and_replaced_and_comes_back() =>
         HubTest.RunAsync(typeof(LostHostTests), nameof(On_the_network_of_the_hosts));
 
@@ -36,8 +37,7 @@ public sealed class LostHostTests
 
         // The worst case: etcd elects a leader of its own then, and starts every lease anew.
         await EtcdLeader.MoveToAsync(cluster.EtcdHosts, cluster.Host(old), Token);
-        await using var meter = await WriteGapMeter.StartAsync(
-            new WriteGapOptions { Uri = cluster.ClientUri, Writers = 2, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
+        await using var meter = await ClusterLab.StartWritersAsync(cluster.ClientUri, 2);
         var (postmaster, clock) = (cluster.Postmaster(old), Stopwatch.StartNew());
         await cluster.Host(old).UnplugAsync();
         var next = old;
@@ -54,6 +54,32 @@ public sealed class LostHostTests
         await Poll.UntilAsync("both standbys are synchronous", async () =>
             (await cluster.Client.GetNodesAsync(Token)).Count(n => n.SyncState == SyncState.Quorum) == 2);
         var gap = await meter.StopAsync(CancellationToken.None);
+        Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
+    }
+
+    [Fact]
+    [Trait("Guarantee", "cut-from-standbys")]
+    public Task A_primary_that_reaches_etcd_and_its_clients_but_no_standby_is_replaced() =>
+        HubTest.RunAsync(typeof(LostHostTests), nameof(On_a_network_with_separate_etcd_hosts));
+
+    [Fact(Explicit = true)]
+    public async Task On_a_network_with_separate_etcd_hosts()
+    {
+        var network = HubTest.OpenNetwork();
+        await using var cluster = new HostCluster(network, EtcdLayout.Own, new() { KeptLogs = TestResults.Logs });
+        await cluster.StartAsync(Token);
+        var old = await UntilHealthyAsync(cluster);
+        await using var meter = await ClusterLab.StartWritersAsync(cluster.ClientUri, 2);
+
+        foreach (var standby in cluster.Client.NodeNames.Except([old]))
+        {
+            await network.CutAsync(cluster.Host(old), cluster.Host(standby));
+        }
+
+        await Poll.UntilAsync("another node is the primary", async () => (await PrimaryAsync(cluster) ?? old) != old);
+        await network.HealAsync();
+        Assert.NotEqual(old, await UntilHealthyAsync(cluster));
+        var gap = await meter.StopAsync(Token);
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
     }
 

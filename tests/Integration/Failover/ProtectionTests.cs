@@ -13,6 +13,7 @@ public sealed class ProtectionTests(ProtectionLab lab) : IClassFixture<Protectio
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Guarantee", "protection")]
     public async Task Commits_wait_until_the_standby_is_back_and_a_killed_primary_loses_none()
     {
         await lab.WaitUntilSoundAsync();

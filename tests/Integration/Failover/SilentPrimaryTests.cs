@@ -15,6 +15,7 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Guarantee", "hung-primary")]
     public async Task A_primary_that_hangs_is_replaced()
     {
         var primary = (await lab.SettledNodesAsync())[0];
@@ -30,6 +31,7 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
 
     [Fact]
     [UnsupportedOSPlatform("windows")]
+    [Trait("Guarantee", "unwritable-disk")]
     public async Task A_primary_whose_disk_takes_no_write_is_replaced()
     {
         var primary = (await lab.SettledNodesAsync())[0];
@@ -53,6 +55,7 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
     }
 
     [Fact]
+    [Trait("Guarantee", "crash")]
     public async Task The_crash_of_a_backend_is_a_crash_of_the_primary()
     {
         var primary = (await lab.SettledNodesAsync())[0];
@@ -70,6 +73,7 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
     }
 
     [Fact]
+    [Trait("Guarantee", "slow-recovery")]
     public async Task A_long_crash_recovery_continues_until_a_standby_can_take_over()
     {
         var nodes = await lab.SettledNodesAsync();

@@ -9,6 +9,7 @@ public sealed class StandbyLeaseTests(StandbyLeaseLab lab) : IClassFixture<Stand
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Guarantee", "frozen-agent")]
     public async Task A_primary_whose_agent_is_frozen_is_frozen_and_then_replaced()
     {
         var primary = await PrimaryWithLeaseAsync();

@@ -13,6 +13,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Guarantee", "crash")]
     public async Task A_killed_postmaster_is_replaced_at_once()
     {
         var (old, gap) = await WhileWritingAsync(old => lab.EndPostmasterAsync(old, UnixSignal.Kill));

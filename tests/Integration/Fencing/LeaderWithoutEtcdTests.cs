@@ -60,6 +60,7 @@ public sealed class LeaderWithoutEtcdTests
     }
 
     [Fact]
+    [Trait("Guarantee", "performance")]
     public async Task Writes_during_the_outage_count_toward_the_loss_bound()
     {
         await using var lab = await PrivateLab.StartAsync(3, ("synchronous.mode", "performance"), ("failover.max_data_loss", "1MiB"));

@@ -55,8 +55,7 @@ public sealed class ManualPromotionTests
             "the agent has stopped pg02", async () => (await lab.Store.GetReportsAsync(Token)).Any(report => report.Postgres.Deposed));
 
         await lab.InsertAsync("pg01", "after_fork", 10);
-        var end = Lsn.Parse(await lab.SqlAsync("pg01", "SELECT pg_current_wal_flush_lsn()::text"));
-        await Poll.UntilAsync("the leader has recorded its WAL", async () => (await lab.Store.GetLastLeaderAsync(Token))!.Flushed >= end);
+        await lab.UntilWalIsRecordedAsync();
     }
 
     private static async Task AssertResumedAsync(PrivateLab lab)

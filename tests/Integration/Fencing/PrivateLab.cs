@@ -56,5 +56,11 @@ internal sealed class PrivateLab(int nodes, (string Option, string Value)[] opti
         async () => (await Cluster.CheckAsync(Token))
             .Any(c => c.Name == name && c.Status == status && c.Evidence.Contains(evidence, StringComparison.Ordinal)));
 
+    public async Task UntilWalIsRecordedAsync()
+    {
+        var end = Lsn.Parse(await this.SqlAsync("pg01", "SELECT pg_current_wal_flush_lsn()::text"));
+        await Poll.UntilAsync("the leader has recorded its WAL", async () => (await Store.GetLastLeaderAsync(Token))!.Flushed >= end);
+    }
+
     public async Task AssertNoFailoverAsync() => Assert.Equal("pg01", (await Store.GetLastLeaderAsync(Token))!.Node);
 }

@@ -1,0 +1,48 @@
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Fencing;
+
+[Trait("Run", "all")]
+public sealed class HungDiskTests
+{
+    /// <summary>A process that writes to a frozen file system waits in the kernel, and does not exit even after SIGKILL.</summary>
+    [Fact]
+    [Trait("Guarantee", "hung-disk")]
+    public async Task A_primary_whose_WAL_disk_hangs_is_replaced_without_a_lost_commit()
+    {
+        Assert.SkipUnless(OsAccount.IsRoot, "only root can mount");
+        await using var lab = await PrivateLab.StartAsync();
+        var (image, wal) = (Path.Combine(lab.Info.Path, "wal.img"), Path.Combine(lab.DataOf("pg02"), "pg_wal"));
+        var disk = Directory.CreateDirectory(Path.Combine(lab.Info.Path, "disk")).FullName;
+        await ProgramCache.RunAsync("/sbin/mkfs.ext4", "-q", image, "1G");
+        await ProgramCache.RunAsync("mount", "-o", "loop", image, disk);
+        try
+        {
+            await lab.PowerOffAsync("pg02");
+            await ProgramCache.RunAsync("mv", wal, disk);
+            File.CreateSymbolicLink(wal, Path.Combine(disk, "pg_wal"));
+            await lab.PowerOnAsync("pg02");
+            await lab.SettledNodesAsync();
+            await lab.FailOverWhenReadyAsync("pg02");
+            await lab.UntilAllSynchronousAsync();
+            await using var meter = await lab.StartWritersAsync(2);
+
+            await ProgramCache.RunAsync("/sbin/fsfreeze", "--freeze", disk);
+            try
+            {
+                Assert.Equal(lab.PortOf(await lab.UntilReplacedAsync("pg02")), await lab.WriteThroughAsync("app"));
+            }
+            finally
+            {
+                await ProgramCache.RunAsync("/sbin/fsfreeze", "--unfreeze", disk);
+            }
+
+            Assert.Equal(0, (await meter.StopAsync(ClusterLab.Token)).LostCommits);
+        }
+        finally
+        {
+            await ProgramCache.RunAsync("umount", "--lazy", disk);
+        }
+    }
+}
