@@ -313,7 +313,7 @@ Describe 'A failover' -Tag Cluster {
 
     It 'is not noticed by clients' {
         $old = Get-Primary
-        $gap = Measure-PgWriteGap { Invoke-PgFailover -Confirm:$false }
+        $gap = Measure-PgWriteGap -PauseBetweenCommits 20ms { Invoke-PgFailover -Confirm:$false }
         $gap | Should -BeOfType PgCluster.WriteGapReport
         $gap.Commits | Should -BeGreaterThan 0
         $gap.Errors | Should -BeNullOrEmpty
@@ -327,7 +327,7 @@ Describe 'A failover' -Tag Cluster {
 
     It 'returns its report, with the gap when it was measured' {
         $target = (Test-PgFailover -Detailed).Candidates | Where-Object Rank -EQ 1
-        $report, $gap = Measure-PgWriteGap -Writers 2 -PassThru { $target | Invoke-PgFailover -Reason 'a test' -Confirm:$false }
+        $report, $gap = Measure-PgWriteGap -PauseBetweenCommits 20ms -Writers 2 -PassThru { $target | Invoke-PgFailover -Reason 'a test' -Confirm:$false }
         $report | Should -BeOfType PgCluster.OperationReport
         $report.Outcome | Should -Be 'Succeeded' -Because $report.Error
         $report.NewPrimary | Should -Be $target.Node

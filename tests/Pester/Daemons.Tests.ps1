@@ -52,7 +52,7 @@ Describe 'The daemons of a cluster' -Tag Cluster {
         $before = @{}
         Get-PgDaemon | ForEach-Object { $before[$_.Name] = $_.Pid }
         $primary = (Get-PgCluster).Primary
-        $gap = Measure-PgWriteGap -Writers 4 { $script:report = Update-PgDaemon -DrainTimeoutSec 2 -Reason 'a new version' }
+        $gap = Measure-PgWriteGap -PauseBetweenCommits 20ms -Writers 4 { $script:report = Update-PgDaemon -DrainTimeoutSec 2 -Reason 'a new version' }
         $report.Outcome | Should -Be 'Succeeded' -Because $report.Error
         $gap.Errors | Should -BeNullOrEmpty
         $gap.LostCommits | Should -Be 0

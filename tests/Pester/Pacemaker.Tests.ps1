@@ -48,7 +48,7 @@ Describe 'A cluster under Pacemaker' -Tag Cluster -Skip:(-not $possible) {
     It 'moves its primary to the synchronous standby, and no client notices' {
         $old = (Get-PgCluster).Primary
         $next = (Get-PgClusterNode | Where-Object SyncState -EQ 'Sync').Name
-        $report, $gap = Measure-PgWriteGap -Writers 4 -PassThru { Invoke-PgFailover -Reason 'a kernel update' -Confirm:$false }
+        $report, $gap = Measure-PgWriteGap -PauseBetweenCommits 20ms -Writers 4 -PassThru { Invoke-PgFailover -Reason 'a kernel update' -Confirm:$false }
         $report.Outcome | Should -Be 'Succeeded' -Because $report.Error
         $report.OldPrimary, $report.NewPrimary | Should -Be $old, $next
         $gap.Errors | Should -BeNullOrEmpty

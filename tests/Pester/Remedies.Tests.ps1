@@ -63,7 +63,7 @@ Describe 'The remedy restores the cluster after' -Tag Cluster {
     }
 
     It 'Stop-PgClusterNode on the primary, which costs clients no error' {
-        $gap = Measure-PgWriteGap -Writers 2 { Stop-PgClusterNode $primary -DrainTimeout 2 }
+        $gap = Measure-PgWriteGap -PauseBetweenCommits 20ms -Writers 2 { Stop-PgClusterNode $primary -DrainTimeout 2 }
         $gap.ClientErrors, $gap.LostCommits | Should -Be 0, 0
         Invoke-Remedy Start-PgClusterNode
         (Get-PgClusterNode $primary).Suspended | Should -BeNullOrEmpty

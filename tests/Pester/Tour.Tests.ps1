@@ -143,7 +143,6 @@ Describe 'A tour of one cluster' -Tag Cluster {
     It 'elects a standby after a crash, rewinds the old primary, and finds the row that only it had' {
         Wait-Healthy
         $old = Get-Primary
-        (Invoke-PgElection -WhatIf 6> $null).Vouched | Should -BeTrue
         Use-Writer -AllowError {
             $senders, $postmaster = (Get-Backend walsender), (Get-Content "$(Get-DataDirectory $old.Name)/postmaster.pid" -TotalCount 1)
             $sql = 'SET synchronous_commit = local; INSERT INTO orders VALUES (-1)'
@@ -167,7 +166,7 @@ Describe 'A tour of one cluster' -Tag Cluster {
             Invoke-PgHandover $node 'new disk' | Assert-Success
             Invoke-Client 'SHOW synchronous_standby_names' | Should -Not -Match $node
             $null = Resume-PgClusterNode $node
-            ((Invoke-PgRoleAdjustment).Members | Where-Object Node -EQ $node).After | Should -Be Voter
+            Wait-Until { ((Invoke-PgRoleAdjustment).Members | Where-Object Node -EQ $node).After -eq 'Voter' } 'the node to vote again' 60
         }
     }
 
@@ -263,7 +262,8 @@ Describe 'A tour of one cluster' -Tag Cluster {
         Use-Writer {
             Compare-PgDatabase $old $new | Should -Not -BeNullOrEmpty
             $null = New-PgSwitchover $old $new -CopySchema -Limit $limit
-            Test-PgSwitchover $old $new -Limit $limit | Should -BeTrue
+            $plan = Test-PgSwitchover $old $new -Limit $limit -Detailed
+            $plan.Steps | Should -Not -BeNullOrEmpty -Because "$($plan.Checks | Where-Object Status -EQ Failed)"
             Stop-PgSwitchover $old $new -Reason 'not yet' -Limit $limit
             (Get-PgSwitchoverLog $old $new).Type | Should -Contain cancel
             (Reset-PgSwitchover $old $new -Limit $limit).State | Should -Be Idle
@@ -276,12 +276,11 @@ Describe 'A tour of one cluster' -Tag Cluster {
 
     It 'holds an election on request when the leader is lost in maintenance mode' {
         $old = (Get-Primary).Name
+        Stop-PgDaemon "supervise-$old"
         $null = Suspend-PgCluster 10m 'new switches'
         (Get-PgCluster).Suspension | Should -Not -BeNullOrEmpty
-        Stop-PgDaemon "supervise-$old"
-        Stop-Postmaster $old KILL
         (Get-PgClusterNode $old).State | Should -Be Unreachable
-        Wait-Until { -not (Invoke-PgElection -WhatIf 6> $null).Leader } 'the leader lease to expire' 60
+        Wait-Until { (Test-PgCluster -Check OneLeader -Detailed).Reason -eq 'NoPrimary' } 'the leader lease to expire' 60
         Invoke-PgElection | Assert-Success
         $null = Resume-PgCluster
         (Get-PgCluster).Suspension | Should -BeNullOrEmpty

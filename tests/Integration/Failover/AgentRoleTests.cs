@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 

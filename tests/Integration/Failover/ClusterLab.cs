@@ -337,7 +337,7 @@ public class ClusterLab : IAsyncLifetime
 
     /// <summary>
     /// Waits at most 30 s until the agents and proxies respond promptly, so that the first test does not pay for connections and JIT
-    /// compilation. A failover is planned only once, because its checks run the postgres executable about a dozen times on every node.
+    /// compilation. A failover is planned only once, because its checks start programs on every node.
     /// </summary>
     private async Task WarmUpAsync()
     {

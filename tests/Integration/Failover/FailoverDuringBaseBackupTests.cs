@@ -85,9 +85,13 @@ public sealed class FailoverDuringBaseBackupTests(ClusterLab lab)
 
     private async Task FailOverQuicklyAsync()
     {
+        var log = lab.Config.Node(await lab.PrimaryAsync()).LogFile;
+        var before = (await File.ReadAllTextAsync(log, Token)).Length;
         var report = await lab.FailOverAsync(new FailoverRequest());
-        TestContext.Current.TestOutputHelper!.WriteLine($"paused for {report.PausedSeconds} s");
-        Assert.True(report.PausedSeconds < 5, string.Join(" | ", report.Steps));
+
+        // The backup would outlast the step's timeout, so a shutdown that waits for it ends in an undo or an immediate shutdown.
+        Assert.Equal(OperationOutcome.Succeeded, report.Outcome);
+        Assert.DoesNotContain("immediate shutdown", (await File.ReadAllTextAsync(log, Token))[before..], StringComparison.Ordinal);
         await lab.WaitUntilSoundAsync();
         Assert.Equal(lab.PortOf(report.NewPrimary!), await lab.WriteThroughAsync("app"));
     }

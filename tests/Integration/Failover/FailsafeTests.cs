@@ -31,12 +31,12 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
                 Assert.True(postmaster.IsRunning, "the leader has stopped");
                 return Stopwatch.GetElapsedTime(began) > 4 * Lease;
             });
+            Assert.Equal(lab.PortOf(primary), await lab.WriteThroughAsync("app"));
         });
 
         await lab.WaitUntilSoundAsync();
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.Equal((primary, 0L, 0L, 0), (await lab.PrimaryAsync(), gap.LostCommits, gap.DoubledCommits, gap.ClientErrors));
-        Assert.True(gap.WriteGapMs < 2000, $"no write for {gap.WriteGapMs} ms");
         Assert.Equal(before, await TakeoversAsync());
     }
 

@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

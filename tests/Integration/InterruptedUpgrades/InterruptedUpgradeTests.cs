@@ -12,9 +12,11 @@ public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Theory]
-    [InlineData("client", UpgradeInterruption.EveryStep)]
-    [InlineData("agent", UpgradeInterruption.EveryStep)]
-    [InlineData("reload", "hold upgrade cutover")]
+    [InlineData("client", "link start")]
+    [InlineData("agent", "upgrade link cutover")]
+    [InlineData("client", UpgradeInterruption.EveryStep, Traits = ["Run", "soak"])]
+    [InlineData("agent", UpgradeInterruption.EveryStep, Traits = ["Run", "soak"])]
+    [InlineData("reload", "hold upgrade cutover", Traits = ["Run", "soak"])]
     public Task One_version_runs_afterwards_and_has_every_commit(string victim, string steps) =>
         UpgradeInterruption.VerifyAsync(victim, steps, output);
 

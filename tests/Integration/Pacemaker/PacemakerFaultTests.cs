@@ -42,7 +42,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     public async Task A_move_that_takes_too_long_is_taken_back_and_whoever_is_the_primary_then_serves()
     {
         await cluster.WaitUntilSoundAsync();
-        await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = 2 }, Token);
+        await using var meter = await Failover.ClusterLab.StartWritersAsync(cluster.ClientUri, 2);
         await using var impatient = ClusterConnection.Open(
             cluster.Hosts.ConfigFile, new Dictionary<string, string>
             {

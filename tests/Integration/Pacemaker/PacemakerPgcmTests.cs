@@ -61,8 +61,7 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
         await cluster.WaitUntilSoundAsync();
         var next = (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n.SyncState == SyncState.Sync);
         var pooler = cluster.Config.Poolers.First(p => p.Node.Length > 0);
-        await using var meter = await WriteGapMeter.StartAsync(
-            new WriteGapOptions { Uri = $"postgresql://app@{pooler.Host}:{pooler.Port}/app", Writers = 8 }, Token);
+        await using var meter = await Failover.ClusterLab.StartWritersAsync($"postgresql://app@{pooler.Host}:{pooler.Port}/app", 8);
         foreach (var agent in agents)
         {
             Assert.Equal(

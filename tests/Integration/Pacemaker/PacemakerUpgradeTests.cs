@@ -32,7 +32,7 @@ public sealed class PacemakerUpgradeTests
             await hosts.WaitUntilSoundAsync(PacemakerCluster.Patience, Token);
             await using var cluster = ClusterConnection.Open(hosts.ConfigFile);
             var primary = (await cluster.GetClusterAsync(Token)).Primary;
-            await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = hosts.ClientUri, Writers = 4 }, Token);
+            await using var meter = await Failover.ClusterLab.StartWritersAsync(hosts.ClientUri, 4);
             var request = new DaemonUpgradeRequest { Actor = "ann@test", DrainTimeout = TimeSpan.FromSeconds(2) };
             var operation = await cluster.PrepareAsync(request, Token);
             var plan = operation.Plan;

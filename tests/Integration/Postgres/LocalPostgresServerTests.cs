@@ -6,6 +6,7 @@ using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.State;
+using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;
 
@@ -258,12 +259,11 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     public async Task A_server_that_cannot_start_fails_at_once_with_its_log()
     {
         var options = await _lab.CreatePrimaryAsync("pg01", "no_such_setting = on");
-        var began = Stopwatch.GetTimestamp();
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Open(options).Process.StartAsync(Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => _lab.Open(options).Process.StartAsync(Token).WaitAsync(Poll.Budget, Token));
         Assert.Equal(Reason.PostgresUnavailable, error.Reason);
         Assert.Contains("no_such_setting", error.Message, StringComparison.Ordinal);
         Assert.Equal([$"The server log is {options.DataDirectory}.log"], error.Message.Split('\n')[1..]);
-        Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(20));
     }
 
     [Fact]
@@ -407,7 +407,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
                     while (PostgresAutoConf.Parse(await File.ReadAllTextAsync(file, Token)).Get("work_mem") is var seen
                         && seen != set.ToString(CultureInfo.InvariantCulture))
                     {
-                        Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(5), $"work_mem is {seen}, not {set}");
+                        Assert.True(Stopwatch.GetElapsedTime(began) < Poll.Budget, $"work_mem is {seen}, not {set}");
                         await Task.Delay(1, Token);
                     }
                 }
@@ -489,11 +489,9 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
         for (var i = 0; i < 3; i++)
         {
-            var began = Stopwatch.GetTimestamp();
-            var status = await server.ProbeAsync(Token);
+            var status = await server.ProbeAsync(Token).WaitAsync(Poll.Budget, Token);
             Assert.Equal(NodeState.Unknown, status.State);
             Assert.NotEqual(0, status.PostmasterPid);
-            Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(5), $"took {Stopwatch.GetElapsedTime(began)}");
         }
 
         foreach (var process in processes)

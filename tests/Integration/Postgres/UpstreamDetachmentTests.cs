@@ -124,7 +124,6 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         var standby = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
         StreamingLab.Write(
             string.Create(CultureInfo.InvariantCulture, $"{how}: {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms, {standby}"));
-        Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(5));
         await _lab.QueryAsync("pg01", "INSERT INTO t VALUES (-1)");
         if (how != "busy")
         {

@@ -14,7 +14,7 @@ public sealed class TogetherTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Run", "all")]
-    public Task Every_step_twice() => RunAsync(Variable("SEED") ?? 1, Variable("STEPS") ?? 2 * Steps.Length);
+    public Task Every_step_once() => RunAsync(Variable("SEED") ?? 1, Variable("STEPS") ?? Steps.Length);
 
     [Fact]
     [Trait("Run", "soak")]

@@ -13,10 +13,11 @@ namespace PgCluster.Tests.Unit.Synchronous;
 public sealed class SynchronousPolicyProperties
 {
     [Theory]
+    [Trait("Run", "all")]
     [InlineData(SynchronousMode.Availability, SynchronousMethod.Any)]
-    [InlineData(SynchronousMode.Availability, SynchronousMethod.First, Traits = ["Run", "all"])]
-    [InlineData(SynchronousMode.Protection, SynchronousMethod.Any, Traits = ["Run", "all"])]
-    [InlineData(SynchronousMode.Protection, SynchronousMethod.First, Traits = ["Run", "all"])]
+    [InlineData(SynchronousMode.Availability, SynchronousMethod.First)]
+    [InlineData(SynchronousMode.Protection, SynchronousMethod.Any)]
+    [InlineData(SynchronousMode.Protection, SynchronousMethod.First)]
     internal void No_election_loses_an_acknowledged_commit(SynchronousMode mode, SynchronousMethod method)
     {
         var (elections, changes) = (0, 0);
