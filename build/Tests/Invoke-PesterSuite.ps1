@@ -32,7 +32,7 @@ $configuration.Output.Verbosity = 'Detailed'
 $configuration.Output.RenderMode = 'Plaintext'
 
 # Each step of the tour depends on the previous ones.
-if ($Path -like '*XTour.Tests.ps1') { $configuration.Run.SkipRemainingOnFailure = 'Block' }
+if ($Path -like '*Tour.Tests.ps1') { $configuration.Run.SkipRemainingOnFailure = 'Block' }
 $result = Invoke-Pester -Configuration $configuration
 
 # A file or block that failed outside of a test counts as a failure.

@@ -44,7 +44,7 @@ BeforeDiscovery {
         'Invoke-PgHandover'     = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Name', 'Reason', 'Timeout', 'WhatIf'
         'Invoke-PgMaintenance'  = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'ScriptBlock', 'Timeout', 'WaitForRestart', 'WhatIf', 'Writers'
         'Invoke-PgRoleAdjustment' = 'ConfigFile', 'Confirm', 'Connection', 'MaxSteps', 'Reason', 'WhatIf'
-        'Measure-PgWriteGap'    = 'ConfigFile', 'Connection', 'PassThru', 'ScriptBlock', 'Uri', 'Writers'
+        'Measure-PgWriteGap'    = 'ConfigFile', 'Connection', 'PassThru', 'PauseBetweenCommits', 'ScriptBlock', 'Uri', 'Writers'
         'New-PgCluster'         = 'Adopt', 'AllowFrom', 'BackupOption', 'BackupRepository', 'Confirm', 'Database', 'FromBackup', 'Name', 'Node', 'Package', 'PassphraseFile', 'Path', 'PostgresVersion', 'Reason', 'WhatIf', 'Witness'
         'New-PgClusterConfig'   = 'AgentPort', 'Confirm', 'EtcdEndpoint', 'Force', 'HttpPort', 'Name', 'Node', 'Option', 'Path', 'Pooler', 'WhatIf'
         'New-PgClusterCertificate' = 'ConfigFile', 'Confirm', 'Days', 'Force', 'Name', 'Path', 'Reader', 'WhatIf'

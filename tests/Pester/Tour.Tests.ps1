@@ -254,10 +254,17 @@ Describe 'A tour of one cluster' -Tag Cluster {
         }
     }
 
+    It 'restarts every server for a setting without a client error' {
+        Wait-Healthy
+        Use-Writer { Set-PgClusterSetting @{ wal_level = 'logical' } | Assert-Success }
+        Get-Value "current_setting('wal_level')" | Should -Be logical, logical, logical
+    }
+
     It 'moves the live application to another database' {
         Wait-Healthy
         Invoke-PgQuery 'CREATE DATABASE app_new OWNER app'
-        $old, $new = 'app', 'app_new' | ForEach-Object { "postgresql://postgres@127.0.0.1:$((Get-Primary).Port)/$_" }
+        $server = $playground.Servers | Where-Object Name -EQ (Get-Primary).Name
+        $old, $new = 'app', 'app_new' | ForEach-Object { $server.Uri -replace '\w+$', $_ }
         $limit = @{ HelloWindow = 0.5 }
         Use-Writer {
             Compare-PgDatabase $old $new | Should -Not -BeNullOrEmpty
