@@ -21,6 +21,7 @@ usage: ./build.sh TASK
                     Put it before --all, --soak or --for.
   build           Build all projects, with the analyzers, and check the shell scripts.
   install         Install the PowerShell module for the current user, or for all users with --scope all.
+  agent           Compile the native agent into artifacts/native.
   pack            Build the packages in artifacts/packages.
   clean           Remove all build output.
 
@@ -272,7 +273,7 @@ export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=200
 
 # A word too many is said before anything is installed.
 case "$*" in
-    demo | 'demo --json' | build | pack | install | 'install --scope '* | clean | test | 'test --changed' | 'test --for '* | 'test --servers '*) ;;
+    demo | 'demo --json' | build | agent | pack | install | 'install --scope '* | clean | test | 'test --changed' | 'test --for '* | 'test --servers '*) ;;
     'test --all' | 'test --all '* | 'test --soak' | 'test --soak '* | 'test --quick' | 'test --quick '*) ;;
     '' | help | -h | --help)
         usage
@@ -290,7 +291,7 @@ case $task in
         need_dotnet
         check_scripts
         ;;
-    install | pack)
+    agent | install | pack)
         need_dotnet
         # shellcheck disable=SC2046 # one word a package
         install_optional 'the native agent' $(missing_for_native)

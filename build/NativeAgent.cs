@@ -6,7 +6,7 @@ using System.Xml.Linq;
 namespace PgCluster.Build;
 
 /// <summary>
-/// The agent as one native file, which needs no .NET where it runs. Compiling it takes a minute or more, so it is kept in artifacts/native
+/// The agent as one native file, which needs no .NET where it runs. Compiling it takes several minutes, so it is kept in artifacts/native
 /// and made anew only when something that goes into it has changed.
 /// </summary>
 sealed class NativeAgent(Repository repository, TextWriter log)

@@ -29,6 +29,8 @@ try
         case "build" when words.Count == 0:
             await BuildAsync("PgCluster.slnx");
             return 0;
+        case "agent" when words.Count == 0:
+            return await new NativeAgent(repository, log).GetAsync(cancelled.Token) is null ? 1 : 0;
         case "pack" when words.Count == 0:
             log.WriteLine($"packed {ModulePackage.Write(await PackForUsersAsync(), repository.Packages)}");
             log.WriteLine($"packed the .NET libraries in {await LibraryPackages.WriteAsync(repository, log, cancelled.Token)}");

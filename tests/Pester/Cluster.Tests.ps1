@@ -181,7 +181,7 @@ Describe 'A cluster' -Tag Cluster {
         (Resume-PgCluster).Why | Should -Be 'Pester'
         Resume-PgCluster | Should -BeNullOrEmpty
         (Get-PgCluster).Failover | Should -Be 'automatic'
-        (Get-PgClusterHistory -Newest 2).Kind | Should -Be 'resume', 'suspend'
+        (Get-OwnHistory | Select-Object -First 2).Kind | Should -Be 'resume', 'suspend'
         (Get-ErrorOf { Suspend-PgCluster 30.00:00:00 'too long' }).FullyQualifiedErrorId | Should -Be 'InvalidArgument,PgCluster.Commands.SuspendPgClusterCommand'
     }
 
@@ -272,7 +272,7 @@ Describe 'Asking for a failover' -Tag Cluster {
     It 'shows the steps with -WhatIf and changes nothing' {
         $before = Get-PgCluster
         $revision = (Watch-PgPrimary | Select-Object -First 1).Revision
-        $history = @(Get-PgClusterHistory).Count
+        $history = @(Get-OwnHistory).Count
         $steps = Invoke-PgFailover -WhatIf
         $steps.Count | Should -BeGreaterThan 5
         $steps | Should -BeOfType PgCluster.PlanStep
@@ -281,7 +281,7 @@ Describe 'Asking for a failover' -Tag Cluster {
         $after.Primary | Should -Be $before.Primary
         $after.Timeline | Should -Be $before.Timeline
         (Watch-PgPrimary | Select-Object -First 1).Revision | Should -Be $revision
-        @(Get-PgClusterHistory).Count | Should -Be $history
+        @(Get-OwnHistory).Count | Should -Be $history
         (Get-PgPooler).State | Sort-Object -Unique | Should -Be 'Active'
     }
 
@@ -301,10 +301,10 @@ Describe 'Asking for a failover' -Tag Cluster {
     }
 
     It 'is refused with the id of its reason' {
-        $history = @(Get-PgClusterHistory).Count
+        $history = @(Get-OwnHistory).Count
         (Get-ErrorOf { Invoke-PgFailover -Target (Get-Primary) -Confirm:$false }).FullyQualifiedErrorId | Should -Be 'TargetNotEligible,PgCluster.Commands.InvokePgFailoverCommand'
         (Get-ErrorOf { Invoke-PgFailover -Target nobody -Confirm:$false }).FullyQualifiedErrorId | Should -Match '^(NodeNotFound|TargetNotEligible),PgCluster.Commands.InvokePgFailoverCommand$'
-        @(Get-PgClusterHistory).Count | Should -Be $history
+        @(Get-OwnHistory).Count | Should -Be $history
     }
 }
 
@@ -375,7 +375,7 @@ Describe 'A failover' -Tag Cluster {
 
     It 'is in the history' {
         $report = Invoke-PgFailover -Reason 'for the history' -Confirm:$false
-        $last = Get-PgClusterHistory -First 1
+        $last = Get-OwnHistory | Select-Object -First 1
         $last.Id | Should -Be $report.Id
         $last.Why | Should -Be 'for the history'
         $last.Actor | Should -Be "$([Environment]::UserName)@$([Environment]::MachineName)"
@@ -432,7 +432,7 @@ Describe 'A failover that does not go through' -Tag Cluster {
         $failure[0].TargetObject.Id | Should -Be $report.Id
         $failure[0].ErrorDetails.RecommendedAction | Should -Match 'BlockerPolicy'
         Get-Primary | Should -Be $old
-        (Get-PgClusterHistory -First 1).Outcome | Should -Be 'RolledBack'
+        (Get-OwnHistory | Select-Object -First 1).Outcome | Should -Be 'RolledBack'
 
         (Get-ErrorOf { Invoke-PgFailover -Connection $impatient -Confirm:$false -ErrorAction Stop }).FullyQualifiedErrorId |
             Should -Be 'PauseTimeout,PgCluster.Commands.InvokePgFailoverCommand'
@@ -456,7 +456,7 @@ Describe 'A failover that does not go through' -Tag Cluster {
         (Get-PgPooler).State | Sort-Object -Unique | Should -Be 'Active'
         (Get-PgCluster).LockHolder | Should -BeNullOrEmpty
         Get-Primary | Should -Be $old
-        $last = Get-PgClusterHistory -First 1
+        $last = Get-OwnHistory | Select-Object -First 1
         $last.Outcome | Should -Be 'RolledBack'
         $last.ErrorReason | Should -Be 'Cancelled'
     }

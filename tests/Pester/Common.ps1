@@ -72,6 +72,9 @@ function Get-ErrorOf {
     throw 'it did not fail'
 }
 
+# The operations of this user, newest first. The agents add entries of their own at any time.
+function Get-OwnHistory { Get-PgClusterHistory | Where-Object Actor -EQ "$([Environment]::UserName)@$([Environment]::MachineName)" }
+
 # What Tab offers at the end of a line.
 function Get-Completion {
     param([Parameter(Mandatory)] [string] $Line)

@@ -4,7 +4,7 @@ BeforeAll {
     . (Join-Path $PSScriptRoot 'Common.ps1')
     Import-Module (Get-PackedModule)
     $name = "new$PID"
-    $playground = New-PgPlayground $name -Setting @{ 'failover.lock_timeout' = '20s'; 'etcd.timeout' = '8s'; 'failover.health_check_timeout' = '8s' }
+    $playground = New-PgPlayground $name -Setting @{ 'failover.lock_timeout' = '20s' }
 
     function Read-Words {
         param([string] $File)

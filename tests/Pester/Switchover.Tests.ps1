@@ -300,7 +300,7 @@ Describe 'A switchover by the poolers of a cluster' -Tag Cluster {
             ($switchover | Start-PgSwitchover -Limit $quick -Wait -Confirm:$false).Outcome | Should -Be 'Succeeded'
             Invoke-Sql $playground.ClientUri 'select current_database()' | Should -Be 'app_next'
             Invoke-Sql $playground.ClientUri 'insert into orders values (2)'
-            (Get-PgClusterHistory -First 1).Kind | Should -Be 'switchover'
+            (Get-OwnHistory | Select-Object -First 1).Kind | Should -Be 'switchover'
             ($switchover | Start-PgSwitchover -Rollback -Limit $quick -Wait -Confirm:$false).Outcome | Should -Be 'Succeeded'
             Invoke-Sql $playground.ClientUri 'select current_database()' | Should -Be 'app'
             Invoke-Sql $playground.ClientUri 'select count(*) from orders' | Should -Be 2

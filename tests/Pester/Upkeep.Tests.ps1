@@ -60,7 +60,7 @@ Describe 'Repairing a node' -Tag Cluster {
         $report.Node | Should -Be $node
         ($report | Out-String) | Should -Match "Repair of $($node): Succeeded"
         Wait-Calm
-        (Get-PgClusterHistory -First 1).Why | Should -Be 'a bad disk'
+        (Get-OwnHistory | Select-Object -First 1).Why | Should -Be 'a bad disk'
     }
 
     It 'shows the base backup as a job, which Stop-PgClusterJob cancels' {
@@ -173,7 +173,7 @@ Describe 'Taking a node out of service' -Tag Cluster {
         ((Get-PgCluster).SuspendedNodes | Resume-PgClusterNode).Why | Should -Be 'a new disk'
         Resume-PgClusterNode $node | Should -BeNullOrEmpty
         (Get-PgCluster).SuspendedNodes | Should -BeNullOrEmpty
-        (Get-PgClusterHistory -First 2).Kind | Should -Be 'resume-node', 'suspend-node'
+        (Get-OwnHistory | Select-Object -First 2).Kind | Should -Be 'resume-node', 'suspend-node'
     }
 
     It 'moves the primary away first' {
@@ -216,7 +216,7 @@ Describe 'What the cluster knows of a node' -Tag Cluster {
             $node.Overrides | Should -Contain 'weight: 0 -> 10'
         }
 
-        $last = Get-PgClusterHistory -First 1
+        $last = Get-OwnHistory | Select-Object -First 1
         $last.Kind | Should -Be 'set-node'
         $last.Why | Should -Match '^pg0\d: failure_domain: zone\d -> zone9, weight: 0 -> 10; more memory$'
         (Get-PgCluster).Primary | Should -Be $primary
@@ -230,11 +230,11 @@ Describe 'What the cluster knows of a node' -Tag Cluster {
 
     It 'says when it is so already, and writes nothing' {
         $node = Get-PgClusterNode | Select-Object -First 1
-        $before = (Get-PgClusterHistory -First 1).Id
+        $before = (Get-OwnHistory | Select-Object -First 1).Id
         $output = $node | Set-PgClusterNode -Weight $node.Weight -WarningVariable warnings -WarningAction SilentlyContinue
         $output | Should -BeNullOrEmpty
         $warnings | Should -Match "Node '$($node.Name)' of cluster .* already has these settings"
-        (Get-PgClusterHistory -First 1).Id | Should -Be $before
+        (Get-OwnHistory | Select-Object -First 1).Id | Should -Be $before
     }
 
     It 'names what is wrong' {

@@ -54,7 +54,6 @@ public class BackupLab : ClusterLab
         {
             ["synchronous.mode"] = Nodes > 1 ? "availability" : "performance",
             ["failover.lock_ttl"] = "27s",
-            ["failover.health_check_timeout"] = "8s",
             ["backup.passphrase_file"] = PassphraseFile,
             ["backup.full_interval"] = "0s",
             ["backup.incremental_interval"] = "0s",

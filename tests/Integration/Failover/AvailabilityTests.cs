@@ -32,8 +32,8 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
             {
                 await lab.WaitForListAsync(primary, "nobody is waited for", l => l.Count == 0, settled: false);
                 await lab.WriteThroughAsync("app");
-                var degraded = (await lab.Cluster.GetHistoryAsync(Token))[0];
-                Assert.Equal(("synchronous", "degrade"), (degraded.Kind, degraded.Steps[0].Name));
+                var degraded = (await lab.Cluster.GetHistoryAsync(Token)).First(r => r.Kind == "synchronous");
+                Assert.Equal("degrade", degraded.Steps[0].Name);
                 Assert.Contains("only 0 of 1 requested standbys", degraded.Why, StringComparison.Ordinal);
                 Assert.Contains(await lab.Cluster.TestDurabilityAsync(DurabilityScope.Node, Token), v => v.Lost == primary && !v.Survives);
             }

@@ -194,7 +194,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var report = await lab.FailOverAsync(new FailoverRequest { Why = "kernel update", Actor = "ann@desk" });
-        var entry = (await lab.Cluster.GetHistoryAsync(Token))[0];
+        var entry = (await lab.Cluster.GetHistoryAsync(Token)).Single(r => r.Id == report.Id);
 
         Assert.Equal(report.Id, entry.Id);
         Assert.Equal(

@@ -23,7 +23,7 @@ public sealed class ProtectionTests(ProtectionLab lab) : IClassFixture<Protectio
         Task<int> write;
         using (lab.Lose(list.Standbys[0]))
         {
-            var changes = (await lab.Cluster.GetHistoryAsync(Token)).Count;
+            var changes = (await lab.Cluster.GetHistoryAsync(Token)).Count(r => r.Kind == "synchronous");
             await Poll.UntilAsync("the standby is gone", async () =>
                 (await lab.Peers.Node(primary).GetStatusAsync(Token)).Postgres.Standbys.All(s => s.Name != list.Standbys[0]));
             write = lab.WriteThroughAsync("app");
@@ -31,7 +31,7 @@ public sealed class ProtectionTests(ProtectionLab lab) : IClassFixture<Protectio
                 "the write has waited for longer than availability would let it", async () => await LongestWaitAsync(primary) > 6);
             Assert.False(write.IsCompleted, "a commit was acknowledged by too few");
             Assert.Equal(list.Text, (await lab.ListOfAsync(primary)).Text);
-            Assert.Equal(changes, (await lab.Cluster.GetHistoryAsync(Token)).Count);
+            Assert.Equal(changes, (await lab.Cluster.GetHistoryAsync(Token)).Count(r => r.Kind == "synchronous"));
             Assert.Contains(
                 await lab.Cluster.TestDurabilityAsync(DurabilityScope.Node, Token),
                 v => v.Lost == list.Standbys[1] && v is { Survives: true, CommitsGoOn: false });

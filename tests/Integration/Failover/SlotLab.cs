@@ -8,9 +8,7 @@ public class SlotLab : ClusterLab
 {
     protected override Dictionary<string, string> Settings => new()
     {
-        ["etcd.timeout"] = "8s",
         ["failover.lock_timeout"] = "20s",
-        ["failover.health_check_timeout"] = "8s",
     };
 }
 

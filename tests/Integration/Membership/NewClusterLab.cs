@@ -44,12 +44,10 @@ public sealed class NewClusterLab : IAsyncLifetime
                 AgentExecutable = TestAgent.Path,
                 ReadyTimeout = TimeSpan.FromHours(1),
 
-                // None of these tests is about time, and a busy machine is slow.
+                // The leader's role adjustment may hold the cluster lock.
                 Settings = new Dictionary<string, string>
                 {
-                    ["etcd.timeout"] = "8s",
                     ["failover.lock_timeout"] = "20s",
-                    ["failover.health_check_timeout"] = "8s",
                     ["postgres.password_file"] = Path.Combine(manager.BaseDirectory, _name, "pgpass"),
                     ["postgres.user"] = "boss",
                 },

@@ -14,7 +14,6 @@ public sealed class FourNodesLab : ClusterLab
     {
         ["roles.adjustment_interval"] = "1h",
         ["roles.hook"] = "tee," + HookFile,
-        ["etcd.timeout"] = "8s",
         ["failover.lock_timeout"] = "20s",
 
         // Two of four observers are no majority until the votes of the lost ones have ended.

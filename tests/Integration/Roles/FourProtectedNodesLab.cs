@@ -7,12 +7,11 @@ public sealed class FourProtectedNodesLab : ClusterLab
 {
     protected override int Nodes => 4;
 
-    // None of these tests is about time, and a busy machine is slow.
+    // The leader's role adjustment may hold the cluster lock.
     protected override Dictionary<string, string> Settings => new()
     {
         ["synchronous.mode"] = "protection",
         ["roles.adjustment_interval"] = "1h",
-        ["etcd.timeout"] = "8s",
         ["leader.ttl"] = "2m",
         ["failover.lock_timeout"] = "20s",
 

@@ -12,7 +12,6 @@ public sealed class HandoverOnStopLab : ClusterLab
         // An agent that ended only when a pause of its own were over would not end in time.
         ["failover.pause_expiry"] = "10m",
         ["failover.lock_ttl"] = "15m",
-        ["etcd.timeout"] = "8s",
         ["failover.lock_timeout"] = "20s",
         ["failover.follow_timeout"] = "1m",
     };

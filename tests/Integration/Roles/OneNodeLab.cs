@@ -13,7 +13,6 @@ public sealed class OneNodeLab : ClusterLab
     {
         ["synchronous.mode"] = "performance",
         ["agent.handover_on_stop"] = "true",
-        ["etcd.timeout"] = "8s",
         ["failover.lock_timeout"] = "20s",
     };
 }

@@ -14,7 +14,6 @@ public class SettingsLab : ClusterLab
     protected override Dictionary<string, string> Settings => new()
     {
         ["failover.lock_ttl"] = "27s",
-        ["failover.health_check_timeout"] = "8s",
     };
 
     internal string[] Names => [.. Config.Nodes.Select(node => node.Name)];
