@@ -1,0 +1,40 @@
+using PgCluster.Adapters.Etcd;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Logins;
+
+[Trait("Run", "all")]
+public sealed class RequiredTlsTests(LoginLab lab) : IClassFixture<LoginLab>
+{
+    [Fact]
+    public async Task Every_node_refuses_a_login_without_TLS_also_from_the_host_of_a_pooler()
+    {
+        await lab.ApplyAsync(new() { AddRules = ["host app app 127.0.5.0/24 scram-sha-256"] });
+        Assert.True(await LoginAttempt.IsAdmittedAsync(lab.PortOf("pg01"), new("127.0.5.9", "app", "app", UsesTls: false)));
+
+        await lab.ApplyAsync(new() { AddRules = ["hostnossl all all all reject"] });
+
+        foreach (var port in lab.Names.Select(lab.PortOf))
+        {
+            foreach (var address in (string[])["127.0.5.9", "127.0.0.1"])
+            {
+                Assert.False(await LoginAttempt.IsAdmittedAsync(port, new(address, "app", "app", UsesTls: false)));
+                Assert.True(await LoginAttempt.IsAdmittedAsync(port, new(address, "app", "app", UsesTls: true)));
+            }
+        }
+
+        Assert.Equal(lab.PortOf("pg01"), await lab.WriteThroughAsync("app"));
+    }
+
+    [Fact]
+    public async Task The_version_of_an_etcd_that_hides_its_status_is_read_over_HTTPS()
+    {
+        var health = await lab.Store.GetHealthAsync(ClusterLab.Token);
+        var hidden = health with { Endpoints = [health.Endpoints[0] with { Version = "" }] };
+
+        var versions = await EtcdVersions.ReadAsync(lab.Store.Client.Options, hidden, ClusterLab.Token);
+
+        Assert.Equal(health.Endpoints[0].Version, Assert.Single(versions)?.ToString());
+    }
+}
