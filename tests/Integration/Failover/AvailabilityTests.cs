@@ -115,6 +115,9 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
         var old = await lab.PrimaryAsync();
         await using var meter = await lab.StartWritersAsync(16);
         var list = await lab.WaitForListAsync(old, "one standby is named", l => l.Count == 1 && l.Standbys.Count == 1);
+
+        // A leader whose last round has not seen the standby stream restarts its server in place.
+        await lab.WaitUntilLedAsync();
         await lab.EndPostmasterAsync(old, UnixSignal.Kill);
         await lab.WaitUntilSoundAsync();
         var gap = await meter.StopAsync(CancellationToken.None);
