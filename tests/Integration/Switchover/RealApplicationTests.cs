@@ -34,14 +34,15 @@ public sealed class RealApplicationTests(ITestOutputHelper output)
                 .. Directory.GetFiles(folder, "*.sql")
                     .SelectMany(file => new[] { (file, SwitchoverEngine.Logical), (file, SwitchoverEngine.Changelog) })
             ]
-            : [];
+            : [("", SwitchoverEngine.Logical)];
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Theory(SkipTestWithoutData = true)]
+    [Theory]
     [MemberData(nameof(Applications))]
     public async Task An_application_moves_to_18_and_back_and_both_sides_dump_alike(string script, SwitchoverEngine engine)
     {
+        Assert.SkipWhen(script.Length == 0, "not applicable: PGCLUSTER_TEST_SCHEMAS is not set");
         await using var servers = await PublishingServers.StartAsync(15, 18, "postgis");
         await using var move = await Move.CreateAsync(servers, engine, RandomRows.Functions);
         await LoadAsync(servers, move.Options.SourceUri, await File.ReadAllTextAsync(script, Token));
