@@ -4,7 +4,7 @@ BeforeAll {
     . (Join-Path $PSScriptRoot 'Common.ps1')
     Import-Module (Get-PackedModule)
     $name = "new$PID"
-    $playground = New-PgPlayground $name -Setting @{ 'failover.lock_timeout' = '20s' }
+    $playground = New-PgPlayground $name
 
     function Read-Words {
         param([string] $File)

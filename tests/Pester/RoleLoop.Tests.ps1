@@ -4,7 +4,7 @@ BeforeAll {
     . (Join-Path $PSScriptRoot 'Common.ps1')
     Import-Module (Get-PackedModule)
     $name = "role$PID"
-    $playground = New-PgPlayground $name -Nodes 4 -Setting @{ 'failover.lock_timeout' = '20s' }
+    $playground = New-PgPlayground $name -Nodes 4
     $session = $playground | Connect-PgCluster
     Wait-Until { Test-PgFailover } 'the cluster to be ready'
 

@@ -254,7 +254,7 @@ Describe 'What the cluster knows of a node' -Tag Cluster {
         $command = @(if ($agent -like '*.dll') { 'dotnet', $agent } else { $agent })
 
         # A process of its own is slow at its first questions on a busy machine.
-        $said = & $command[0] @($command | Select-Object -Skip 1) node set (Get-Standby) --weight -5 --no-failover true --dry-run --etcd-timeout 8s --failover-health-check-timeout 8s --config-file $playground.ConfigFile
+        $said = & $command[0] @($command | Select-Object -Skip 1) node set (Get-Standby) --weight -5 --no-failover true --dry-run --config-file $playground.ConfigFile
         $LASTEXITCODE | Should -Be 0 -Because "$said"
         "$said" | Should -Match 'SomebodyMayLead .*weight: 0 -> -5, no_failover: false -> true'
         $nodes = & $command[0] @($command | Select-Object -Skip 1) node wait --for ready --timeout 3m --json --config-file $playground.ConfigFile 2>$null | ConvertFrom-Json

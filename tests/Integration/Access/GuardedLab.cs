@@ -19,8 +19,7 @@ public sealed class GuardedLab : ClusterLab
 
     protected override bool Tls => true;
 
-    protected override Dictionary<string, string> Settings =>
-        new() { ["failover.mode"] = "manual", ["leader.ttl"] = "10s", ["failover.health_check_timeout"] = "8s" };
+    protected override Dictionary<string, string> Settings => new() { ["failover.mode"] = "manual" };
 
     /// <summary>The cluster with the certificate of one of <see cref="People"/>, and perhaps another idea of who may lose data.</summary>
     internal ClusterConnection As(GrpcTlsOptions who, string mayLoseData = "client") => ClusterConnection.Open(

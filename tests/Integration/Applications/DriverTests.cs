@@ -18,6 +18,7 @@ public sealed class DriverTests
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_statement_of_a_minute_succeeds_with_each_connection_string()
     {
         DriverWaits.SkipUnlessInstalled();

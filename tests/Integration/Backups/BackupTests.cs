@@ -144,8 +144,8 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
 
     [Theory]
     [InlineData("planned")]
-    [InlineData("crash")]
-    [InlineData("before")]
+    [InlineData("crash", Traits = ["Run", "soak"])]
+    [InlineData("before", Traits = ["Run", "soak"])]
     public async Task A_failover_during_or_right_before_a_backup_results_in_one_backup(string failover)
     {
         await lab.BackUpAsync(BackupType.Incremental);

@@ -41,6 +41,7 @@ public sealed class ExpiryTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Expiry_waits_for_a_test_restore_a_silent_agent_and_a_restore_that_a_former_leader_began()
     {
         await using var lab = await BackupLab.StartAsync(new() { ["backup.keep_full"] = "1", ["backup.keep_days"] = "0" }, nodes: 2);
@@ -76,6 +77,7 @@ public sealed class ExpiryTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task The_retention_in_the_file_of_an_administrator_applies_unless_that_file_disables_expiry()
     {
         await using var lab = await BackupLab.StartAsync(new() { ["backup.keep_full"] = "5" }, nodes: 1);

@@ -38,6 +38,7 @@ public sealed class QueuedWalTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_failed_backup_does_not_push_the_segment_of_a_slow_archiver()
     {
         await using var lab = await StartAsync([], nodes: 1);

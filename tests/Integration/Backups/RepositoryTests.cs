@@ -47,6 +47,7 @@ public sealed class RepositoryTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_full_repository_fails_the_backup_and_the_check_and_is_notified()
     {
         Assert.SkipUnless(OsAccount.IsRoot, "only root can mount");
@@ -78,6 +79,7 @@ public sealed class RepositoryTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task An_existing_stanza_is_used_as_it_is()
     {
         await using var lab = await BackupLab.StartAsync(new() { ["backup.repository"] = "", ["backup.passphrase_file"] = "" });

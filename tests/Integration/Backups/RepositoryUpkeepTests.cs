@@ -36,6 +36,7 @@ public sealed class RepositoryUpkeepTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_backup_waits_for_a_backlog_of_the_archiver()
     {
         await using var lab = await StartAsync([], nodes: 1);
@@ -50,6 +51,7 @@ public sealed class RepositoryUpkeepTests
     }
 
     [Fact(Timeout = 240_000)]
+    [Trait("Run", "soak")]
     public async Task A_standby_is_reinitialized_although_the_repository_hangs()
     {
         await using var lab = await StartAsync([], nodes: 2);
@@ -139,6 +141,7 @@ public sealed class RepositoryUpkeepTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_large_archive_is_verified_in_turns()
     {
         await using var lab = await StartAsync([], nodes: 1);

@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Backups;
 
 /// <summary>A cluster meets a stanza of the previous major version.</summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class StanzaTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -9,7 +9,7 @@ public sealed class ApplicationDatabaseTests
 {
     [Theory]
     [InlineData("DROP DATABASE app WITH (FORCE)")]
-    [InlineData("ALTER DATABASE app SET role = app")]
+    [InlineData("ALTER DATABASE app SET role = app", Traits = ["Run", "soak"])]
     public async Task A_crashed_primary_is_replaced_and_rewound(string statement)
     {
         await using var lab = await PrivateLab.StartAsync(3, ("postgres.database", "app"));

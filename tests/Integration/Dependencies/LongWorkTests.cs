@@ -36,6 +36,7 @@ public sealed class LongWorkTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_backup_continues_and_a_side_server_can_still_replace_the_cluster()
     {
         var handoff = Path.Combine(Path.GetTempPath(), "pgcluster-" + Guid.NewGuid().ToString("N")[..8]);

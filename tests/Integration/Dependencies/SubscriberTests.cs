@@ -42,6 +42,7 @@ public sealed class SubscriberTests
     }
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData("availability", null)]
     [InlineData("performance", Reason.VerificationFailed)]
     public async Task A_database_move_survives_a_failover_of_its_target_or_stops_with_the_cause(string mode, Reason? error)

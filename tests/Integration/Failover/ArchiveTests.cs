@@ -43,7 +43,7 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Run", "soak"])]
     public async Task A_planned_failover_and_a_restart_do_not_wait_for_the_archiver(bool hangs)
     {
         var primary = await lab.ReadyAsync();
@@ -71,7 +71,7 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
     [Theory]
     [InlineData("slow", Traits = ["Run", "soak"])]
     [InlineData("fails")]
-    [InlineData("hangs")]
+    [InlineData("hangs", Traits = ["Run", "soak"])]
     public async Task A_restore_has_every_commit_after_failovers_with_a_faulty_archive_command(string fault)
     {
         var primary = await lab.ReadyAsync();
@@ -109,9 +109,9 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
     }
 
     [Theory]
-    [InlineData("sleep 0.3; exit 1")]
+    [InlineData("sleep 0.3; exit 1", Traits = ["Run", "soak"])]
     [InlineData("sleep 5; exit 1", Traits = ["Run", "soak"])]
-    [InlineData("exit 1")]
+    [InlineData("exit 1", Traits = ["Run", "soak"])]
     [InlineData("sleep 600")]
     public async Task Failovers_do_not_wait_for_restore_command_and_put_it_back(string command)
     {

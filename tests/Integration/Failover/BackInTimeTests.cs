@@ -29,6 +29,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_primary_that_returns_with_less_wal_than_a_standby_does_not_lead()
     {
         var nodes = await RollPrimaryBackAsync("unrecorded");
@@ -52,6 +53,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_primary_that_another_program_starts_with_less_wal_is_stopped_and_reinitialized()
     {
         var nodes = await RollPrimaryBackAsync("started");

@@ -3,8 +3,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>failover.primary_crash = restart: a server that does not live long has not come back.</summary>
-[Trait("Run", "all")]
 [Trait("Lease", "short")]
+[Trait("Run", "soak")]
 public sealed class CrashLoopTests(RestartingLab lab) : IClassFixture<RestartingLab>
 {
     [Fact]

@@ -12,14 +12,14 @@ public sealed class DocumentedConfigurationTests
     private static CancellationToken Token => ClusterLab.Token;
 
     [Theory]
-    [InlineData(3, true, "synchronous.mode=availability postgres.authentication=scram")]
+    [InlineData(3, true, "synchronous.mode=availability postgres.authentication=scram", Traits = ["Run", "soak"])]
     [InlineData(2, false, "synchronous.mode=availability")]
-    [InlineData(3, false, "synchronous.mode=protection")]
-    [InlineData(3, false, "synchronous.mode=performance")]
-    [InlineData(3, false, "synchronous.mode=availability synchronous.method=first")]
-    [InlineData(2, false, "synchronous.mode=availability health.quorum=half_or_more")]
-    [InlineData(3, false, "leader.ttl=3s etcd.timeout=1s", Traits = ["Lease", "short"])]
-    [InlineData(3, false, "leader.watchdog=automatic leader.watchdog_device=/nonexistent/watchdog")]
+    [InlineData(3, false, "synchronous.mode=protection", Traits = ["Run", "soak"])]
+    [InlineData(3, false, "synchronous.mode=performance", Traits = ["Run", "soak"])]
+    [InlineData(3, false, "synchronous.mode=availability synchronous.method=first", Traits = ["Run", "soak"])]
+    [InlineData(2, false, "synchronous.mode=availability health.quorum=half_or_more", Traits = ["Run", "soak"])]
+    [InlineData(3, false, "leader.ttl=3s etcd.timeout=1s", Traits = ["Run", "soak", "Lease", "short"])]
+    [InlineData(3, false, "leader.watchdog=automatic leader.watchdog_device=/nonexistent/watchdog", Traits = ["Run", "soak"])]
     public async Task The_loss_of_the_primarys_host_needs_no_operator(int nodes, bool tls, string settings)
     {
         await using var lab = new ConfiguredLab(nodes, tls, settings);
@@ -53,6 +53,7 @@ public sealed class DocumentedConfigurationTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task An_etcd_user_with_rights_to_the_namespace_alone_suffices_for_an_automatic_failover()
     {
         const string password = "etcd-secret";

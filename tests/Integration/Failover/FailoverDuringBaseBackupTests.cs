@@ -14,8 +14,8 @@ public sealed class FailoverDuringBaseBackupTests(ClusterLab lab)
 
     [Theory]
     [InlineData("stream", false)]
-    [InlineData("none", true)]
-    [InlineData("stream", true)]
+    [InlineData("none", true, Traits = ["Run", "soak"])]
+    [InlineData("stream", true, Traits = ["Run", "soak"])]
     public async Task A_running_pg_basebackup_does_not_delay_a_planned_failover(string walMethod, bool isStalled)
     {
         var primary = (await lab.SettledNodesAsync())[0];

@@ -92,6 +92,7 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_reload_of_a_standbys_agent_without_etcd_does_not_stop_the_primary()
     {
         var nodes = await lab.SettledNodesAsync();

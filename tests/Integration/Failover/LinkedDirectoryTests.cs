@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>A node with a symbolic link above its data directory, as in /var/lib/postgresql -> /data/pg.</summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class LinkedDirectoryTests(BackupLab lab) : IClassFixture<BackupLab>
 {
     [Fact]

@@ -50,6 +50,7 @@ public sealed class NodeJobTests(ManualListLab lab) : IClassFixture<ManualListLa
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_base_backup_whose_upstream_no_longer_leads_is_replaced_by_one_of_the_new_leader()
     {
         var nodes = await lab.SettledNodesAsync();

@@ -110,7 +110,7 @@ public sealed class RestartTests(FastLeaderLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task A_primary_whose_shutdown_waits_for_the_archiver_serves_again_when_the_failover_gives_up()
     {
         await lab.WaitUntilSoundAsync();
@@ -154,7 +154,7 @@ public sealed class RestartTests(FastLeaderLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task The_checkpoint_before_the_pause_may_take_longer_than_migrate_timeout()
     {
         await lab.WaitUntilSoundAsync();

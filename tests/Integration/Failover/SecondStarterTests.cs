@@ -10,7 +10,7 @@ public sealed class SecondStarterTests(ShortDeadlinesLab lab)
 {
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Run", "soak"])]
     public async Task The_former_primary_accepts_no_write_and_rejoins(bool agentRuns)
     {
         var (former, table) = ((await lab.SettledNodesAsync())[0], $"second_starter_{agentRuns}");

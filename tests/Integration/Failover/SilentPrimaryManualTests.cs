@@ -1,8 +1,8 @@
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>failover.mode = manual: the agent gives up a primary that serves no clients only when an operator forces a failover.</summary>
-[Trait("Run", "all")]
 [Trait("Lease", "short")]
+[Trait("Run", "soak")]
 public sealed class SilentPrimaryManualTests(ManualShortDeadlinesLab lab) : IClassFixture<ManualShortDeadlinesLab>
 {
     [Fact]

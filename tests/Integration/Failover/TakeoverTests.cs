@@ -67,7 +67,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task The_primary_of_a_frozen_agent_is_stopped_and_replaced()
     {
         var (old, _) = await WhileWritingAsync(async old =>
@@ -108,7 +108,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task Agent_and_postmaster_killed_together_and_the_agent_started_again_at_once()
     {
         await WhileWritingAsync(async old =>

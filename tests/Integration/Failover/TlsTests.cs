@@ -11,7 +11,7 @@ namespace PgCluster.Tests.Integration.Failover;
 /// Agents and proxies under mutual TLS: hosts and operators do everything, other certificates of the CA only read, and all others get
 /// nothing.
 /// </summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
 {
     private static CancellationToken Token => ClusterLab.Token;

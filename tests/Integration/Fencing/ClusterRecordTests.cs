@@ -66,6 +66,7 @@ public sealed class ClusterRecordTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_restore_of_etcd_with_a_higher_revision_is_detected()
     {
         await using var lab = await PrivateLab.StartAsync();
@@ -95,6 +96,7 @@ public sealed class ClusterRecordTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_change_of_a_member_that_cannot_acquire_the_lock_names_its_holder()
     {
         await using var lab = await PrivateLab.StartAsync(1);

@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Fencing;
 
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class FailedStartTests
 {
     private static CancellationToken Token => ClusterLab.Token;

@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Fencing;
 
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class InheritedDeadlineTests
 {
     [Fact]

@@ -12,7 +12,7 @@ public sealed class LeaderWithoutEtcdTests
 
     [Theory]
     [InlineData("automatic")]
-    [InlineData("manual")]
+    [InlineData("manual", Traits = ["Run", "soak"])]
     public async Task The_target_refuses_a_forced_failover_whose_client_cannot_see_the_primary(string mode)
     {
         await using var lab = await PrivateLab.StartAsync(3, ("failover.mode", mode));
@@ -31,6 +31,7 @@ public sealed class LeaderWithoutEtcdTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_promise_lasts_as_long_as_the_lease_of_the_leader()
     {
         await using var lab = await PrivateLab.StartAsync(3, ("leader.standby_lease", "0s"));
@@ -46,6 +47,7 @@ public sealed class LeaderWithoutEtcdTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_hung_primary_is_replaced()
     {
         await using var lab = await PrivateLab.StartAsync();
@@ -77,6 +79,7 @@ public sealed class LeaderWithoutEtcdTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task An_outage_that_returns_while_the_leader_acquires_a_new_lease_does_not_stop_the_primary()
     {
         await using var lab = await PrivateLab.StartAsync();
@@ -93,6 +96,7 @@ public sealed class LeaderWithoutEtcdTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task An_outage_immediately_after_a_reload_does_not_stop_the_primary()
     {
         await using var lab = await PrivateLab.StartAsync();

@@ -12,7 +12,7 @@ public sealed class SlowStandbyTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Run", "soak"])]
     public async Task The_standby_that_can_serve_soonest_is_promoted(bool slowOneHasMoreWal)
     {
         await using var lab = await PrivateLab.StartAsync();

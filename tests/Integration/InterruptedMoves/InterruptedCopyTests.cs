@@ -17,8 +17,8 @@ public sealed class InterruptedCopyTests(PublishingServers servers)
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical, 1)]
-    [InlineData(SwitchoverEngine.Logical, 2)]
-    [InlineData(SwitchoverEngine.Changelog, 2)]
+    [InlineData(SwitchoverEngine.Logical, 2, Traits = ["Run", "soak"])]
+    [InlineData(SwitchoverEngine.Changelog, 2, Traits = ["Run", "soak"])]
     public async Task A_run_that_is_killed_within_a_table_keeps_the_tables_that_were_done(SwitchoverEngine engine, int kills)
     {
         const string Untouched = "SELECT xmin FROM orders WHERE id = 2";

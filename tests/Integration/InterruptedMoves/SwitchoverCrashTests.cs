@@ -34,15 +34,15 @@ public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixt
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical, "copy", true, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Logical, "copy", false, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Logical, "drain", true, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Logical, "drain", false, Traits = ["Run", "all"])]
+    [InlineData(SwitchoverEngine.Logical, "copy", false, Traits = ["Run", "soak"])]
+    [InlineData(SwitchoverEngine.Logical, "drain", true, Traits = ["Run", "soak"])]
+    [InlineData(SwitchoverEngine.Logical, "drain", false, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Logical, "flip", true, Traits = ["Run", "all"])]
     [InlineData(SwitchoverEngine.Logical, "flip", false)]
-    [InlineData(SwitchoverEngine.Logical, "back", true, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Logical, "back", false, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Changelog, "copy", false, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Changelog, "drain", true, Traits = ["Run", "all"])]
+    [InlineData(SwitchoverEngine.Logical, "back", true, Traits = ["Run", "soak"])]
+    [InlineData(SwitchoverEngine.Logical, "back", false, Traits = ["Run", "soak"])]
+    [InlineData(SwitchoverEngine.Changelog, "copy", false, Traits = ["Run", "soak"])]
+    [InlineData(SwitchoverEngine.Changelog, "drain", true, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog, "drain", false, Traits = ["Run", "all"])]
     public async Task A_server_that_crashes_at_a_step_leaves_one_database_in_charge_and_the_next_run_succeeds(
         SwitchoverEngine engine, string step, bool source)

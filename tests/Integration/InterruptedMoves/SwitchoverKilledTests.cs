@@ -46,7 +46,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
                 row.Traits["Run"] = ["all"];
             }
 
-            return steps;
+            return steps.InSoakExcept([.. steps.Select(row => row.Data).Where(row => row.Item2 is "copy" or "drain" or "flip" or "back")]);
         }
     }
 

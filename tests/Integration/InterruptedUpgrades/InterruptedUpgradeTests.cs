@@ -12,8 +12,8 @@ public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Theory]
-    [InlineData("client", "link start")]
-    [InlineData("agent", "upgrade link cutover")]
+    [InlineData("client", "link")]
+    [InlineData("agent", "upgrade cutover")]
     [InlineData("client", UpgradeInterruption.EveryStep, Traits = ["Run", "soak"])]
     [InlineData("agent", UpgradeInterruption.EveryStep, Traits = ["Run", "soak"])]
     [InlineData("reload", "hold upgrade cutover", Traits = ["Run", "soak"])]
@@ -21,6 +21,7 @@ public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
         UpgradeInterruption.VerifyAsync(victim, steps, output);
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task The_pause_of_a_client_that_is_killed_before_the_hold_expires_without_client_errors()
     {
         await using var lab = await MajorLab.StartAsync();

@@ -50,6 +50,7 @@ public sealed class UpgradeRefusalTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_rehearsal_serves_the_upgraded_copy_and_can_prevent_the_upgrade()
     {
         const string Sql = "SELECT current_setting('server_version_num')::int / 10000 || ' ' || count(*) FROM orders";

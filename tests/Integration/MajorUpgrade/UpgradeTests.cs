@@ -24,7 +24,7 @@ public sealed class UpgradeTests
 
     [Theory]
     [InlineData(15, 18, true)]
-    [InlineData(17, 18, false)]
+    [InlineData(17, 18, false, Traits = ["Run", "soak"])]
     public async Task Sixteen_writers_see_no_error_and_no_standby_is_copied(int from, int to, bool hasChecksums)
     {
         await using var lab = await MajorLab.StartAsync(from, to);
@@ -96,6 +96,7 @@ public sealed class UpgradeTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_node_that_was_down_never_leads_with_the_old_version_and_rejoins()
     {
         await using var lab = await MajorLab.StartAsync();
@@ -121,7 +122,7 @@ public sealed class UpgradeTests
 
     [Theory]
     [InlineData(15)]
-    [InlineData(17)]
+    [InlineData(17, Traits = ["Run", "soak"])]
     public async Task A_subscriber_misses_no_row(int from)
     {
         await using var lab = await MajorLab.StartAsync(from, nodes: 2);
@@ -162,6 +163,7 @@ public sealed class UpgradeTests
 
     /// <summary>From version 17 on, ANALYZE runs the functions of an index with a restricted search_path.</summary>
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_table_that_the_new_version_cannot_analyze_is_reported()
     {
         await using var lab = new UpgradedBackupLab(nodes: 1);

@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Membership;
 
 /// <summary>A cluster as Patroni leaves it: member slots on every node, and synchronous_standby_names on the primary only.</summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class PatroniLeftoverTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
 {
     private static readonly string[] Nodes = ["pg01", "pg02", "pg03"];

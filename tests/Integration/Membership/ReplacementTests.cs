@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Membership;
 
 /// <summary>The servers get a new system identifier while their agents run.</summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class ReplacementTests(ClusterLab lab) : IClassFixture<ClusterLab>
 {
     private static CancellationToken Token => ClusterLab.Token;

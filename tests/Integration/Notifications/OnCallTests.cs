@@ -21,6 +21,7 @@ public sealed class OnCallTests : IDisposable
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_planned_failover_is_no_problem_but_a_crash_and_its_failover_are()
     {
         await using var lab = new NotifyingLab();
@@ -49,7 +50,7 @@ public sealed class OnCallTests : IDisposable
 
     [Theory]
     [InlineData("manual", "Commits are blocked: too few synchronous standbys are streaming", "Commits are no longer blocked")]
-    [InlineData("availability", "Commits no longer wait for a standby", "Commits wait for a standby again")]
+    [InlineData("availability", "Commits no longer wait for a standby", "Commits wait for a standby again", Traits = ["Run", "soak"])]
     public async Task The_loss_of_all_standbys_is_reported_and_so_is_their_return(string mode, string begins, string ends)
     {
         await using var lab = new NotifyingLab { SynchronousMode = mode };
@@ -77,6 +78,7 @@ public sealed class OnCallTests : IDisposable
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_full_etcd_is_reported_and_so_is_a_crash_meanwhile()
     {
         await using var lab = new NotifyingLab();

@@ -161,7 +161,7 @@ public sealed class PinnedOperationsTests
 
     private async Task<(int Code, string Output, string Error)> TryAsync(string[] words)
     {
-        string[] arguments = [.. words, "--json", "--config-file", _configFile, "--failover-health-check-timeout", "8s"];
+        string[] arguments = [.. words, "--json", "--config-file", _configFile];
         using var process = Process.Start(new ProcessStartInfo(
             TestAgent.Path, arguments) { RedirectStandardInput = true, RedirectStandardOutput = true, RedirectStandardError = true })!;
         var texts = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(Token), process.StandardError.ReadToEndAsync(Token));
@@ -171,11 +171,6 @@ public sealed class PinnedOperationsTests
 
     private sealed class Lab : UpgradeLab
     {
-        protected override Dictionary<string, string> Settings => new(base.Settings)
-        {
-            ["roles.voters"] = "4",
-            ["etcd.timeout"] = "8s",
-            ["failover.lock_timeout"] = "20s",
-        };
+        protected override Dictionary<string, string> Settings => new(base.Settings) { ["roles.voters"] = "4" };
     }
 }

@@ -97,6 +97,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_second_failover_is_not_resumed_by_the_expiry_of_the_first()
     {
         await cluster.WaitUntilSoundAsync();

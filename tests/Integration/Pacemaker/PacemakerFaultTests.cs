@@ -12,6 +12,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData("recheck")]
     [InlineData("move")]
     public async Task A_synchronous_standby_that_vanishes_after_the_look_rolls_the_failover_back_and_everyone_is_resumed(string step)
@@ -68,6 +69,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_target_whose_host_loses_its_power_during_the_promotion_leaves_nobody_paused()
     {
         await cluster.WaitUntilSoundAsync();
@@ -100,6 +102,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Pacemaker_stopped_on_one_node_keeps_nobody_from_moving_the_primary()
     {
         await cluster.WaitUntilSoundAsync();
@@ -133,6 +136,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_forced_failover_succeeds_while_the_host_of_the_asynchronous_standby_is_frozen()
     {
         await cluster.WaitUntilSoundAsync();
@@ -201,7 +205,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
 
     [Theory]
     [InlineData(RepairMethod.Rewind)]
-    [InlineData(RepairMethod.Clone)]
+    [InlineData(RepairMethod.Clone, Traits = ["Run", "soak"])]
     public async Task A_server_with_writes_of_its_own_is_brought_back_by_its_repair(RepairMethod method)
     {
         await cluster.WaitUntilSoundAsync();
@@ -224,6 +228,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Without_quorum_nothing_is_asked_of_Pacemaker_and_nobody_is_paused()
     {
         await cluster.WaitUntilSoundAsync();

@@ -12,7 +12,7 @@ namespace PgCluster.Tests.Integration.Pacemaker;
 
 /// <summary>A playground with Pacemaker: that it is reached from here, that there is one, and that nothing of it stays.</summary>
 [Collection(PacemakerPlaygroundGroup.Name)]
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class PacemakerPlaygroundTests : IAsyncDisposable
 {
     // On disk: the hosts of such a playground have a /dev/shm of their own.

@@ -13,7 +13,7 @@ public sealed class FullDiskTests
 
     [Theory]
     [InlineData(1)]
-    [InlineData(2)]
+    [InlineData(2, Traits = ["Run", "soak"])]
     public async Task A_cluster_whose_disk_is_80_percent_full_is_restored_in_place_and_the_restore_is_undone(int nodes)
     {
         await using var disk = await SmallDisk.MountAsync();
@@ -34,6 +34,7 @@ public sealed class FullDiskTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task The_standby_of_an_abandoned_restore_in_place_returns_while_the_primary_keeps_running()
     {
         await using var lab = await StartAsync([], nodes: 2);

@@ -65,6 +65,7 @@ public sealed class TemporaryServerTests(SingleBackupLab lab) : IClassFixture<Si
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_recovery_without_progress_is_stopped()
     {
         await using var servers = new LostWriteLab();

@@ -30,6 +30,7 @@ public sealed class UnarchivedWalTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_restore_that_went_back_past_a_backup_is_undone_to_the_last_commit()
     {
         await using var lab = await StartWithOrdersAsync(1);
@@ -54,6 +55,7 @@ public sealed class UnarchivedWalTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task The_lost_writes_of_a_failover_are_not_those_of_an_earlier_restore()
     {
         await using var lab = await StartWithOrdersAsync(2);
@@ -73,6 +75,7 @@ public sealed class UnarchivedWalTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_failover_warns_of_a_side_server_which_then_cannot_replace_the_cluster()
     {
         await using var lab = await StartWithOrdersAsync(2);
@@ -86,6 +89,7 @@ public sealed class UnarchivedWalTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_stopped_standby_does_not_delay_a_restore_and_follows_when_it_is_started()
     {
         await using var lab = await StartWithOrdersAsync(2);

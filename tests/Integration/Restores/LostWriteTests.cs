@@ -75,8 +75,8 @@ public sealed class LostWriteTests
 
     [Theory]
     [InlineData(0)]
-    [InlineData(14)]
-    [InlineData(18)]
+    [InlineData(14, Traits = ["Run", "soak"])]
+    [InlineData(18, Traits = ["Run", "soak"])]
     public async Task The_result_equals_a_comparison_of_whole_tables_and_its_SQL_restores_them(int major)
     {
         await using var lab = new LostWriteLab(major == 0 ? null : await PostgresVersion.GetAsync(major));
@@ -127,6 +127,7 @@ public sealed class LostWriteTests
     }
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData(0)]
     [InlineData(18)]
     public async Task Changed_definitions_and_unreadable_tables_of_a_reinitialized_node_are_reported(int major)
@@ -173,6 +174,7 @@ public sealed class LostWriteTests
     }
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task The_files_of_keep_copy_are_read_on_a_later_timeline(bool reinitialize)
@@ -220,6 +222,7 @@ public sealed class LostWriteTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task WAL_that_exceeded_the_limit_is_an_error()
     {
         await using var lab = new LostWriteLab();

@@ -12,8 +12,9 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public static MatrixTheoryData<string, string> Cases =>
-        new(["client", "agent", "server"], ["recover", "replace", "start", "reinitialize"]);
+    public static TheoryData<string, string> Cases =>
+        new MatrixTheoryData<string, string>(["client", "agent", "server"], ["recover", "replace", "start", "reinitialize"])
+            .InSoakExcept(("agent", "recover"), ("agent", "start"), ("client", "start"));
 
     [Theory]
     [MemberData(nameof(Cases))]

@@ -43,7 +43,7 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task A_restore_crosses_two_failovers_and_can_be_repeated()
     {
         await lab.WriteAsync("CREATE TABLE steps (id int)");
@@ -123,7 +123,7 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
     [Theory]
     [Trait("Run", "all")]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Run", "soak"])]
     public async Task A_standby_that_was_down_during_a_restore_is_not_elected_but_can_repeat_it(bool repeats)
     {
         await lab.WriteAsync("DROP TABLE IF EXISTS absent; CREATE TABLE absent AS SELECT 1 AS id");

@@ -18,9 +18,7 @@ public sealed class GrowingLab : ClusterLab
     protected override Dictionary<string, string> Settings => new()
     {
         ["roles.adjustment_interval"] = "1h",
-        ["etcd.timeout"] = "8s",
         ["leader.ttl"] = "2m",
-        ["failover.lock_timeout"] = "20s",
     };
 
     /// <summary>Whatever a test before has left: so many nodes, at least two, in the order of their coming.</summary>

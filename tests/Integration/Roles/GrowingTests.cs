@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Integration.Roles;
 /// third: commits can wait for it, and it can be elected.
 /// </summary>
 [Collection<ManyNodesGroup>]
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class GrowingTests(GrowingLab lab) : IClassFixture<GrowingLab>
 {
     private static CancellationToken Token => ClusterLab.Token;

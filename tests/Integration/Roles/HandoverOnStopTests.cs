@@ -51,6 +51,7 @@ public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<H
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Three_nodes_hand_over_and_stop_one_after_the_other()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));

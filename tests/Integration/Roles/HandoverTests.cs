@@ -56,7 +56,7 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task Every_node_of_five_in_turn_hands_over_is_restarted_and_comes_back()
     {
         await AtRestAsync();

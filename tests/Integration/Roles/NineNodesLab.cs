@@ -15,9 +15,7 @@ public sealed class NineNodesLab : ClusterLab
     protected override Dictionary<string, string> Settings => new()
     {
         ["roles.adjustment_interval"] = "1h",
-        ["etcd.timeout"] = "8s",
         ["leader.ttl"] = "2m",
-        ["failover.lock_timeout"] = "20s",
     };
 
     /// <summary>

@@ -10,7 +10,7 @@ namespace PgCluster.Tests.Integration.Roles;
 /// those of the specification stand with the other sign.
 /// </summary>
 [Collection<ManyNodesGroup>]
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLab>
 {
     private static string Third(int place) => string.Create(CultureInfo.InvariantCulture, $"zone{place % 3}");

@@ -13,7 +13,5 @@ public sealed class SevenNodesLab : ClusterLab
     {
         ["roles.adjustment_interval"] = "3s",
         ["agent.handover_on_stop"] = "true",
-        ["etcd.timeout"] = "8s",
-        ["failover.lock_timeout"] = "20s",
     };
 }

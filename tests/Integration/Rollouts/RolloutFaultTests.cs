@@ -19,7 +19,9 @@ public sealed class RolloutFaultTests(SettingsLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     // The steps of an increase: 3 and 4 apply, 5 and 7 restart a standby, 11 pauses, 12 restarts the primary, 15 verifies, 16 accepts.
-    public static MatrixTheoryData<string, int> Interruptions => new(["client", "agent", "primary"], [3, 4, 5, 7, 11, 12, 15, 16]);
+    public static TheoryData<string, int> Interruptions =>
+        new MatrixTheoryData<string, int>(["client", "agent", "primary"], [3, 4, 5, 7, 11, 12, 15, 16])
+            .InSoakExcept(("client", 4), ("agent", 12), ("primary", 7));
 
     [Theory]
     [MemberData(nameof(Interruptions))]

@@ -23,7 +23,7 @@ public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClas
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Run", "soak"])]
     public async Task The_poolers_point_to_the_server_at_the_address_of_a_removed_node(bool fileListsItsPooler)
     {
         var tables = Regex.Split(await File.ReadAllTextAsync(lab.Info.ConfigFile, Token), @"(?m)^(?=\[)");

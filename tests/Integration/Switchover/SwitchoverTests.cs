@@ -19,10 +19,10 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
     [Theory]
     [Trait("Run", "all")]
     [InlineData(13, 15, SwitchoverEngine.Logical)]
-    [InlineData(13, 15, SwitchoverEngine.Changelog)]
-    [InlineData(15, 17, SwitchoverEngine.Logical)]
-    [InlineData(15, 18, SwitchoverEngine.Logical)]
-    [InlineData(15, 18, SwitchoverEngine.Changelog)]
+    [InlineData(13, 15, SwitchoverEngine.Changelog, Traits = ["Run", "soak"])]
+    [InlineData(15, 17, SwitchoverEngine.Logical, Traits = ["Run", "soak"])]
+    [InlineData(15, 18, SwitchoverEngine.Logical, Traits = ["Run", "soak"])]
+    [InlineData(15, 18, SwitchoverEngine.Changelog, Traits = ["Run", "soak"])]
     public async Task An_application_moves_to_another_major_version_and_back(int from, int to, SwitchoverEngine engine)
     {
         await using PublishingServers others = await PublishingServers.StartAsync(from, to);

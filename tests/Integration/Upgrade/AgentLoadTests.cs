@@ -14,7 +14,7 @@ namespace PgCluster.Tests.Integration.Upgrade;
 /// and it goes on leading.
 /// </summary>
 [Collection(UpgradeLoadGroup.Name)]
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
 {
     private const int ConnectionsPerSecond = 1000;

@@ -42,7 +42,7 @@ public sealed class KilledHandoffTests(KilledHandoffLab lab) : IClassFixture<Kil
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Run", "soak"])]
     public async Task The_primary_keeps_running_whichever_process_is_killed(bool old)
     {
         await lab.WaitUntilSoundAsync();

@@ -7,11 +7,10 @@ namespace PgCluster.Tests.Integration.UpgradeOutages;
 public sealed class UpgradeOutageTests(ITestOutputHelper output)
 {
     [Theory]
-    [InlineData("host", "upgrade link cutover")]
-    [InlineData("etcd", "upgrade cutover")]
+    [InlineData("host", "link")]
     [InlineData("host", UpgradeInterruption.EveryStep, Traits = ["Run", "soak"])]
     [InlineData("standby", "stop link cutover", Traits = ["Run", "soak"])]
-    [InlineData("etcd", "hold", Traits = ["Run", "soak"])]
+    [InlineData("etcd", "hold upgrade cutover", Traits = ["Run", "soak"])]
     public Task One_version_runs_afterwards_and_has_every_commit(string victim, string steps) =>
         UpgradeInterruption.VerifyAsync(victim, steps, output);
 }

@@ -18,6 +18,7 @@ public sealed class RollbackTests
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_failure_before_the_first_write_returns_to_the_old_version_without_client_errors()
     {
         await using var lab = await MajorLab.StartAsync();
@@ -45,6 +46,7 @@ public sealed class RollbackTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_primary_that_hangs_in_its_shutdown_returns_with_the_old_version()
     {
         await using var lab = await MajorLab.StartAsync();
@@ -61,6 +63,7 @@ public sealed class RollbackTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_rollback_node_that_is_listed_before_the_upgraded_standby_does_not_prevent_a_failover()
     {
         await using var lab = await MajorLab.StartAsync();

@@ -54,6 +54,7 @@ public sealed class UpgradedBackupTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task After_a_rollback_all_times_stay_restorable_until_their_backups_expire()
     {
         await using var lab = new UpgradedBackupLab(nodes: 3);
@@ -100,6 +101,7 @@ public sealed class UpgradedBackupTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task The_rollback_node_is_left_out_of_a_restore_and_joins_it_at_the_completion()
     {
         await using var lab = new UpgradedBackupLab(nodes: 3);
@@ -119,6 +121,7 @@ public sealed class UpgradedBackupTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Unarchived_WAL_of_a_replaced_version_is_not_deleted_and_stays_restorable()
     {
         await using var lab = new UpgradedBackupLab(nodes: 1);
@@ -145,6 +148,7 @@ public sealed class UpgradedBackupTests
 
     /// <summary>On one machine, two servers cannot have a tablespace at the same path.</summary>
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_tablespace_keeps_only_the_files_of_the_restored_version(bool inPlace)
