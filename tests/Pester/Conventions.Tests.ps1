@@ -321,18 +321,35 @@ Describe 'Connecting' {
 }
 
 Describe 'A round through forty clusters' {
-    It 'asks all at once, shows each once and the worst first, and names a broken file' {
+    It 'shows each once and the worst first, and names a broken file' {
         $null = 1..39 | ForEach-Object { New-Known "pester-round$_" }
         $session = New-Known pester-roundz -Node a=127.0.0.1:2, b=127.0.0.2:2 | Connect-PgCluster
         Set-Content (Join-Path $folder 'pester-round-broken.toml') '['
-        $one = Measure-Command { Get-PgCluster pester-round1 }
-        $all = Measure-Command { $rows = Get-PgCluster pester-round* -ErrorAction SilentlyContinue -ErrorVariable failures }
+        $rows = Get-PgCluster pester-round* -ErrorAction SilentlyContinue -ErrorVariable failures
         $rows.Count | Should -Be 40
         $rows[0].Name, $rows[0].Failover | Should -Be 'pester-roundz', 'unknown'
         "$failures" | Should -Match 'pester-round-broken\.toml'
-        $all | Should -BeLessThan ($one * 20)
         Get-PgClusterSession | Should -Be $session
         Disconnect-PgCluster
+    }
+
+    It 'queries a cluster while another has not responded' {
+        $option = @{ 'etcd.timeout' = '1m'; 'etcd.dial_timeout' = '1m'; 'leader.ttl' = '5m' }
+        $silent = foreach ($name in 'pester-silent1', 'pester-silent2') {
+            ($etcd = [Net.Sockets.TcpListener]::new([ipaddress]::Loopback, 0))
+            $etcd.Start()
+            $null = New-PgClusterConfig $name -Node pg01=127.0.0.1:2 -EtcdEndpoint "http://$($etcd.LocalEndpoint)" -AgentPort 4 -HttpPort 5 -Option $option -Path "$folder/$name.toml"
+        }
+        $query = Start-ThreadJob { Get-PgCluster pester-silent* }
+        try {
+            Wait-Until { $silent.Pending() -notcontains $false } 'a connection to the etcd of both clusters'
+            $query.State | Should -Be Running
+        }
+        finally {
+            $query | Remove-Job -Force
+            $silent.Stop()
+            Remove-Item "$folder/pester-silent*"
+        }
     }
 }
 

@@ -49,7 +49,7 @@ public sealed class QueuedWalTests
 
         var error = await Assert.ThrowsAsync<PgClusterException>(() => lab.BackUpAsync(BackupType.Incremental));
 
-        Assert.Contains("its WAL does not reach the repository", error.Message, StringComparison.Ordinal);
+        Assert.Equal(Reason.BackupFailed, error.Reason);
         Assert.Equal(archived, await lab.Files.FindAsync("archive/"));
         File.Delete(blocker);
     }

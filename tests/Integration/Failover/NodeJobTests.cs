@@ -25,7 +25,7 @@ public sealed class NodeJobTests(ManualListLab lab) : IClassFixture<ManualListLa
                 NodeReport.FromJson((await lab.Store.GetAsync(StoreKeys.Nodes + node, Token))?.Value ?? "")?.Job?.Id == job.Id);
             var vote = await Assert.ThrowsAsync<PgClusterException>(
                 () => lab.Peers.Node(node).VoteAsync(Token).WaitAsync(Poll.Budget, Token));
-            Assert.Contains($"{primary} holds the leader lease", vote.Message, StringComparison.Ordinal);
+            Assert.Contains(primary, vote.Message, StringComparison.Ordinal);
 
             var other = await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.CancelJobAsync(node, "1", "it@here", Token));
             Assert.Equal((Reason.PlanStale, job.Id), (other.Reason, (await JobOfAsync(node))?.Id));

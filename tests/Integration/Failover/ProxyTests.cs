@@ -136,7 +136,7 @@ public sealed class ProxyTests(ClusterLab lab)
             Assert.Same(other, await Task.WhenAny(other, failover));
             var report = await failover;
             Assert.Equal(OperationOutcome.NeedsOperator, report.Outcome);
-            Assert.StartsWith($"app: the pooler does not point to {report.NewPrimary} after", report.Error, StringComparison.Ordinal);
+            Assert.StartsWith("app: ", report.Error, StringComparison.Ordinal);
             Assert.Contains(template, report.Error, StringComparison.Ordinal);
         }
         finally

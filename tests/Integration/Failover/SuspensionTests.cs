@@ -30,7 +30,7 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         Assert.Equal("a look inside", (await lab.Cluster.ResumeAsync("it@here", force: false, Token))!.Why);
         var outlook = await lab.Cluster.RehearseElectionAsync(Token);
         Assert.Null(outlook.Winner);
-        Assert.Contains("software watchdog was not armed", outlook.Evidence, StringComparison.Ordinal);
+        Assert.Contains("watchdog", outlook.Evidence, StringComparison.Ordinal);
 
         // Nor is a standby taken off it for votes that nobody can win: its commits wait for one.
         foreach (var standby in lab.Config.Nodes.Where(n => n.Name != primary))

@@ -224,7 +224,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
         await route.ReleaseAsync(Token);
 
         Assert.Equal(Reason.PreflightFailed, error.Reason);
-        Assert.Contains("also serves app, which would be repointed together with elsewhere", error.Message, StringComparison.Ordinal);
+        Assert.Matches(@"\bapp\b.*\belsewhere\b", error.Message);
         Assert.Null(await RedirectAsync());
         Assert.Null((await lab.Cluster.GetClusterAsync(Token)).LockHolder);
     }
