@@ -126,6 +126,7 @@ static class TestAreas
         ["Help"] = ("Module", true),
         ["HostMajorUpgrade"] = ("HostMajorUpgrade", false),
         ["AdoptedMajorUpgrade"] = ("AdoptedMajorUpgrade", false),
+        ["HostEvents"] = ("Hosts", false),
         ["Hosts"] = ("Hosts", false),
         ["HostUpgrade"] = ("HostUpgrade", false),
         ["Install"] = ("Install", true),

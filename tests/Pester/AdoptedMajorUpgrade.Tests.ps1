@@ -3,7 +3,7 @@ BeforeDiscovery {
     $possible = Test-Bed
 }
 
-Describe 'A major upgrade of an adopted cluster on hosts' -Tag Cluster -Skip:(-not $possible) {
+Describe 'A major upgrade of an adopted cluster on hosts' -Tag Cluster, Soak -Skip:(-not $possible) {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')
         . (Join-Path $PSScriptRoot 'Hosts' 'VersionBed.ps1')

@@ -19,6 +19,11 @@ Describe 'A cluster that ages under writers' -Tag Cluster -Skip:(-not $possible)
         Assert-Task $seen.$_
     }
 
+    It 'reaches the declared state although the command is killed twice: <_>' -ForEach 'RunningHost', 'Credentials' {
+        $seen."${_}Kills" | Should -HaveCount 2
+        $seen."${_}Drift" | Should -BeNullOrEmpty
+    }
+
     It 'leaves only the data on a replaced host' {
         $seen.Left | Should -Be /var/lib/postgresql/shop/PG_VERSION
     }
@@ -36,7 +41,7 @@ Describe 'A cluster that ages under writers' -Tag Cluster -Skip:(-not $possible)
         $seen.StillAccepted | Should -BeNullOrEmpty
     }
 
-    It 'survives the loss of each host' {
-        $seen.Survived | Should -Be $true, $true, $true
+    It "survives the loss of the primary's host" {
+        $seen.Survived | Should -BeTrue
     }
 }

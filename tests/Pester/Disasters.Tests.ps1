@@ -3,10 +3,11 @@ BeforeDiscovery {
     $possible = Test-Bed
 }
 
-Describe 'Two nodes and a witness' -Tag Cluster -Skip:(-not $possible) {
+$tests = {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')
         . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $env:BED_KILLS = $_
         $seen = Invoke-Scenario Disasters
     }
 
@@ -34,6 +35,7 @@ Describe 'Two nodes and a witness' -Tag Cluster -Skip:(-not $possible) {
 
     It 'come back from the repository and its passphrase' {
         $seen.RestoreKills | Should -Contain restore
+        $seen.RestoreKills | Should -Contain order0
         $seen.Rows | Should -Be 101
     }
 
@@ -45,3 +47,6 @@ Describe 'Two nodes and a witness' -Tag Cluster -Skip:(-not $possible) {
         $seen.BackupsKept | Should -BeTrue
     }
 }
+
+Describe 'Two nodes and a witness' -Tag Cluster -Skip:(-not $possible) -ForEach sample -Fixture $tests
+Describe 'Two nodes and a witness, with a kill at every moment' -Tag Cluster, Soak -Skip:(-not $possible) -ForEach every -Fixture $tests

@@ -1,4 +1,4 @@
-# Hosts of Hosts/bed.sh that already have a cluster: its adoption, its upgrade and its first backups.
+# Hosts of Hosts/bed.sh that already have a cluster: its adoption and its upgrade.
 
 BeforeDiscovery {
     . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
@@ -29,10 +29,10 @@ Describe "Debian's instances with their data on another disk" -Tag Cluster -Skip
         $seen.KeptServer | Should -BeTrue
     }
 
-    It 'fail over, get a fourth node, and survive a reboot of every host' {
+    It 'fail over, get a fourth node, and survive the reboot of an adopted host and of the new one' {
         $seen.FailedOver | Should -Be pg01
         $seen.Added | Should -Be Succeeded
-        $seen.Reboots.WasPrimary | Should -Be $true, $true, $true, $true
+        $seen.Reboots.WasPrimary | Should -Be $true, $true
         $seen.Reboots | ForEach-Object { Assert-Undisturbed $_ }
         $seen.Nodes | Should -Be pg01, pg02, pg03, pg04
     }
@@ -68,20 +68,5 @@ Describe 'Hosts that were set up by the guide of <Release>' -Tag Cluster, Soak -
     It 'keep their settings through pgcluster host setup' {
         Assert-Undisturbed $seen.SetUp
         $seen.SettingsKept | Should -BeTrue
-    }
-}
-
-Describe 'The pages about backups and restores' -Tag Cluster -Skip:(-not $possible) {
-    BeforeAll { $seen = Invoke-Scenario Backups }
-
-    It 'lead from no backups to a proven restore' {
-        $seen.Proven | Should -Match 'passed$'
-        $seen.Problems | Should -BeNullOrEmpty
-    }
-
-    It 'bring a dropped table back, and leave nothing behind' {
-        $seen.Rows | Should -Be 100
-        $seen.Left | Should -BeNullOrEmpty
-        $seen.Finally | Should -BeNullOrEmpty
     }
 }

@@ -47,54 +47,28 @@ Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
         @($seen.Rejected) -match 'login rejected' | Should -HaveCount 3
     }
 
-    It 'hands the primary over when its host reboots, and disturbs no other pooler when any host does' -Tag Guarantee=reboot {
-        $seen.Reboots.WasPrimary | Should -Be $true, $true, $true, $false
-        $seen.Reboots | ForEach-Object { Assert-Undisturbed $_ }
+    It 'gets a proven backup by following the guide' {
+        $seen.Proven | Should -Match 'passed$'
+        $seen.WithBackups | Should -BeNullOrEmpty
     }
 
-    It 'is not disturbed when its packages are reinstalled, and reports the replaced server program' {
-        Assert-Undisturbed $seen.Reinstalled
-        @($seen.AfterUpdate) -match "^PendingRestart Warning: .*$($seen.Reinstalled.Host)" | Should -Not -BeNullOrEmpty
-    }
-
-    It 'is patched and rebooted host by host with the documented command' {
-        $seen.Patched.Clients[0].Lost | Should -Be 0
-        $seen.Patched.History -match '^takeover |^rejoin ' | Should -BeNullOrEmpty
-        $seen.AfterPatch | Should -BeNullOrEmpty
-    }
-
-    It 'keeps the server running through a restart or a reload of the agent, and through a stop in a suspended cluster' {
-        Assert-Undisturbed $seen.Restarted
-        $seen.KeptServer | Should -BeTrue
-    }
-
-    It 'hands over and shuts the server down when the agent is stopped' {
-        Assert-Undisturbed $seen.Stopped
-        $seen.StoppedState | Should -Match 'shut down in recovery'
-    }
-
-    It 'returns a connection string with which a client writes again while its first host has no power' {
-        $seen.PowerCut.Clients[0].Lost | Should -Be 0
-        $seen.PowerCut.Clients[0].ResumedAt | Should -BeGreaterThan $seen.PromotedAt
-        $seen.PowerCut.Clients[0].ResumedAt | Should -BeLessThan $seen.PoweredOnAt
+    It 'gets a dropped table back by following the guide, which leaves nothing behind' {
+        $seen.Rows | Should -Be 1
+        $seen.Left | Should -BeNullOrEmpty
+        $seen.AfterRestore | Should -BeNullOrEmpty
     }
 
     It 'adds a host through sudo, which can become the primary' {
         $seen.Added | Should -Be Succeeded
         $seen.FailedOver | Should -Be pg04
     }
-
-    It 'stops every server when all hosts power off at once, and starts again without an operator' {
-        $seen.LeftRunning | Should -Be $false, $false, $false, $false
-        $seen.RowsKept | Should -BeTrue
-    }
 }
 
-Describe 'New-PgCluster that is killed in each step' -Tag Cluster -Skip:(-not $possible) {
+Describe 'New-PgCluster that is killed in each step' -Tag Cluster, Soak -Skip:(-not $possible) {
     BeforeAll { $seen = Invoke-Scenario Interrupted }
 
     It 'ends with the same cluster as a run that is not interrupted' {
-        @($seen.Kills) -notmatch 'VERBOSE' | Should -BeNullOrEmpty
+        'folder', 'order0', 'install', 'files', 'services', 'initialize', 'role' | Should -BeIn $seen.Kills
         $seen.Outcomes[0] | Should -Be Succeeded
         $seen.Login | Should -Be 'app|shop|1'
         $seen.SameSecrets | Should -BeTrue

@@ -3,7 +3,7 @@ BeforeDiscovery {
     $possible = Test-Bed
 }
 
-Describe 'Commands for hosts that are killed in each kind of step' -Tag Cluster -Skip:(-not $possible) {
+Describe 'Commands for hosts that are killed in each kind of step' -Tag Cluster, Soak -Skip:(-not $possible) {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')
         . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')

@@ -13,4 +13,7 @@ internal static class NativeMethods
 
     [DllImport("libc", EntryPoint = "kill", SetLastError = true)]
     internal static extern int Kill(int pid, int signal);
+
+    [DllImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    internal static extern int Control(SafeHandle descriptor, int command, nint argument);
 }

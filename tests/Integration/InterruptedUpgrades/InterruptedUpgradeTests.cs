@@ -33,6 +33,7 @@ public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
         await using var begin = new NpgsqlCommand("BEGIN; SELECT 1", blocker);
         await begin.ExecuteNonQueryAsync(Token);
         using var client = await UpgradeInterruption.StartClientAsync(lab, "pause");
+        client.Resume();
         using (NodeFaults.Freeze(lab.Process("proxy-app")))
         {
             await blocker.CloseAsync();

@@ -19,6 +19,10 @@ internal static class UpgradeInterruption
     internal static async Task VerifyAsync(string victim, string steps, ITestOutputHelper output)
     {
         await using var lab = await MajorLab.StartAsync();
+        await lab.WrapAsync("pg_restore", $"""
+            hold={HoldFile(lab)}
+            if [ $# -gt 1 ] && mv $hold $hold.taken 2>/dev/null; then while [ -e $hold.taken ]; do sleep 0.1; done; fi
+            """);
         foreach (var step in steps.Split(' '))
         {
             if (await IsUpgradedAsync(lab))
@@ -35,15 +39,11 @@ internal static class UpgradeInterruption
         await lab.CompleteUpgradeAsync();
     }
 
-    /// <summary>Starts an upgrade on the command line, and returns when it announces the step.</summary>
+    /// <summary>Starts an upgrade on the command line, which is stopped before the step.</summary>
     internal static async Task<Process> StartClientAsync(MajorLab lab, string step)
     {
         var client = lab.StartCommandLine("major-upgrade", "start", "--to", $"{lab.New}", "--skip-rehearsal", "--yes");
-        for (var seen = ""; !seen.Contains($"\n{step}:", StringComparison.Ordinal);)
-        {
-            seen += "\n" + (await client.StandardError.ReadLineAsync(Token) ?? throw new InvalidOperationException(seen));
-        }
-
+        await client.BreakAtAsync(step + ":");
         return client;
     }
 
@@ -65,16 +65,25 @@ internal static class UpgradeInterruption
         await lab.UnderWritersAsync(async () =>
         {
             using var client = await StartClientAsync(lab, step);
-            await Poll.UntilAsync("pg_upgrade runs the new server", () =>
-                step != "upgrade" || File.Exists($"{lab.DataOf(primary)}.pgcluster-upgrade/data/postmaster.pid"));
-            await (victim switch
+            if (step == "upgrade")
             {
-                "client" => Task.Run(() => client.Kill(), Token),
+                await File.WriteAllTextAsync(HoldFile(lab), "", Token);
+                client.Resume();
+                await Poll.UntilAsync("pg_upgrade restores the schema", () => !File.Exists(HoldFile(lab)));
+            }
+
+            // Each fault sends its first signal before it returns its task.
+            var fault = victim switch
+            {
+                "client" => KillAsync(client),
                 "agent" => RestartAgentAsync(lab, node),
                 "reload" => OperationSteps.ReloadAsync(lab, "agent-" + node),
                 "etcd" => FreezeEtcdAsync(lab),
                 _ => RebootAsync(lab, node, waitsForFailover: node == primary),
-            });
+            };
+            client.Resume();
+            File.Delete(HoldFile(lab) + ".taken");
+            await fault;
             await client.WaitForExitAsync(Token).WaitAsync(BackupLab.Patience, Token);
             await lab.UntilHealthyAsync();
             if (victim == "client" && (await ReadRecordAsync(lab))?.Id == previous?.Id)
@@ -91,6 +100,15 @@ internal static class UpgradeInterruption
             Assert.False(File.Exists($"{data}.pgcluster-upgrade/old/global/pg_control"), "the old version could be started");
         });
         Assert.All(await lab.Cluster.GetPoolersAsync(Token), pooler => Assert.Equal(PoolerState.Active, pooler.State));
+    }
+
+    /// <summary>The next pg_restore renames this file, and waits until it is deleted.</summary>
+    private static string HoldFile(MajorLab lab) => Path.Combine(lab.Home, "hold");
+
+    private static Task KillAsync(Process client)
+    {
+        client.Kill();
+        return client.WaitForExitAsync(Token);
     }
 
     private static async Task RestartAgentAsync(MajorLab lab, string node)

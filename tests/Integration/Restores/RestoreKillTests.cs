@@ -29,18 +29,15 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
 
         using var client = lab.StartCommandLine("restore", "--to", target, "--yes", "--json");
         var output = client.StandardOutput.ReadToEndAsync(Token);
-        string? line;
-        while ((line = await client.StandardError.ReadLineAsync(Token)) is not null && line != $"step {step} Run")
-        {
-        }
-
-        Assert.True(line is not null, line ?? await output);
+        await client.BreakAtAsync($"step {step} Run");
         if (step == "recover")
         {
+            client.Resume();
             await Poll.UntilAsync("the restore copies files", () => Directory.Exists(data + ".pgcluster-restore/data/base"));
         }
 
         await KillAsync(victim, primary, data, client);
+        client.Resume();
         await client.StandardError.ReadToEndAsync(Token);
         await client.WaitForExitAsync(Token);
 

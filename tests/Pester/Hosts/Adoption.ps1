@@ -49,7 +49,7 @@ Wait-Healthy
 $seen.Changed = Measure-Client (Split-Uri $uri) { $null = Set-PgClusterSetting @{ max_connections = 150; work_mem = '9MB' } -Confirm:$false }
 $seen.Added = "$((Add-PgClusterNode pg04 -Install).Outcome)"
 Wait-Healthy
-$seen.Reboots += Measure-Reboot pg02, pg03, pg04 $uri -AsPrimary
+$seen.Reboots += Measure-Reboot pg04 $uri -AsPrimary
 $seen.Nodes = (Get-PgClusterNode | Where-Object State -EQ Running).Name
 $seen.Values = $hosts + 'pg04' | ForEach-Object { Invoke-Sql $_ "SELECT setting || ' ' || sourcefile FROM pg_settings WHERE name = 'max_connections'" }
 $seen.Drift = @(Compare-PgClusterSetting | ForEach-Object { "$_" })

@@ -6,12 +6,12 @@ function Test-Bed {
         (/usr/bin/python3 -c 'import psycopg; print(1)' 2>$null)
 }
 
-# Returns what the scenario has recorded in $seen. The record, which has its times too, stays in artifacts/test-results.
+# Returns what the scenario has recorded in $seen. The record and the output stay in artifacts/test-results.
 function Invoke-Scenario([string] $Name) {
     $folder = New-Item -ItemType Directory "$TestDrive/$Name"
     $record = Join-Path (New-Item -ItemType Directory -Force "$Repository/artifacts/test-results") "hosts-$Name.json"
-    $output = bash "$PSScriptRoot/bed.sh" $folder timeout 1400 @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Workstation.ps1" $Name $record 2>&1
-    if ($LASTEXITCODE -eq 124) { $output = @($output) + "The scenario $Name timed out." }
+    $output = bash "$PSScriptRoot/bed.sh" $folder @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Workstation.ps1" $Name $record 2>&1 |
+        ForEach-Object { "$(Get-Date -Format HH:mm:ss) $_" } | Tee-Object ($record -replace 'json$', 'log')
     if ($LASTEXITCODE) { throw ($output | Select-Object -Last 250 | Out-String) }
     Get-Content $record | ConvertFrom-Json
 }

@@ -2,6 +2,8 @@
 
 function Get-Count([string] $Address) { psql -XAtc 'SELECT count(*) FROM orders' (Get-Uri $Address) }
 
+function Get-Moment([string[]] $Sample) { $env:BED_KILLS -eq 'every' ? '.' : $Sample -join '|' }
+
 $ConfirmPreference = 'None'
 Mount-Repository
 bed boot pg01 pg02 pg03
@@ -16,7 +18,7 @@ Move-Primary pg01
 $seen.NotLost = "$(Get-ErrorOf { Repair-PgCluster -LostNode pg02, pg03 })"
 bed wipe pg02 pg03
 $seen.NotNamed = "$(Get-ErrorOf { Repair-PgCluster })"
-$seen.RepairKills = Invoke-Interrupted 'Repair-PgCluster -ConfigFile shop/cluster.toml -LostNode pg02, pg03'
+$seen.RepairKills = Invoke-Interrupted 'Repair-PgCluster -ConfigFile shop/cluster.toml -LostNode pg02, pg03' (Get-Moment rebuild)
 $null = Connect-PgCluster shop/cluster.toml
 Wait-Until { Test-Program { timeout 10 psql -Xc "INSERT INTO writes VALUES ('repaired', 1)" (Get-Uri 10.0.0.11) } } 'a write'
 
@@ -39,11 +41,11 @@ Set-Content wrong 'another passphrase'
 $create = 'New-PgCluster shop -Node pg05, pg06, pg07 -AllowFrom 10.0.0.0/24 -BackupRepository /mnt/backup/shop'
 $seen.Occupied = "$(Get-ErrorOf ([scriptblock]::Create($create)))"
 $seen.WrongPassphrase = "$(Get-ErrorOf ([scriptblock]::Create("$create -FromBackup -PassphraseFile wrong")))"
-$seen.RestoreKills = Invoke-Interrupted "$create -FromBackup -PassphraseFile passphrase"
+$seen.RestoreKills = Invoke-Interrupted "$create -FromBackup -PassphraseFile passphrase" (Get-Moment order0, restore)
 Copy-Item shop/tls/ca.pem application
 $seen.Rows = Get-Count 10.0.0.16
 
-$seen.RemovalKills = Invoke-Interrupted 'Remove-PgCluster -ConfigFile shop/cluster.toml'
+$seen.RemovalKills = Invoke-Interrupted 'Remove-PgCluster -ConfigFile shop/cluster.toml' (Get-Moment stop)
 $seen.Running = @('pg05', 'pg06', 'pg07' | ForEach-Object { ssh $_ 'pgrep -lu postgres,etcd; command -v pgcluster; true' })
 $seen.Kept = ssh pg05 'cd /; p="runuser -u postgres -- /usr/lib/postgresql/15/bin"; $p/pg_ctl start -sl /tmp/log -D /var/lib/postgresql/shop && $p/psql -XAtc "SELECT count(*) FROM orders" shop'
 $null = Remove-PgCluster -ConfigFile shop/cluster.toml -RemoveData

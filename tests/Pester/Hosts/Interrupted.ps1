@@ -2,22 +2,8 @@
 
 $command = (Get-Help New-PgCluster).Examples.Example[0].Code
 
-# Returns the step that a run had finished last when it was killed, that many milliseconds after the step before it.
-function Stop-Setup([string] $After, [int] $Milliseconds) {
-    $script = "Import-Module '$(Get-PackedModule)'; $command -Verbose"
-    $start = [Diagnostics.ProcessStartInfo]::new($Pwsh[0], [string[]](@($Pwsh | Select-Object -Skip 1) + '-NoProfile', '-NonInteractive', '-Command', $script))
-    $start.RedirectStandardOutput = $true
-    $process = [Diagnostics.Process]::Start($start)
-    do { $line = $process.StandardOutput.ReadLine() } until ($null -eq $line -or $line -match "VERBOSE: $After")
-    Start-Sleep -Milliseconds $Milliseconds
-    $process.Kill($true)
-    $process.WaitForExit()
-    $line ?? "the run ended before $After"
-}
-
 bed boot pg01 pg02 pg03
-$moments = ('Create', 30), ('folder', 200), ('folder', 8000), ('install', 250), ('files', 900), ('services', 1500), ('services', 1500), ('initialize', 100), ('role', 0)
-$seen.Kills = foreach ($moment in $moments) { Stop-Setup @moment }
+$seen.Kills = Invoke-Interrupted $command
 $secrets = (Get-FileHash shop/pgpass, shop/cluster.toml, shop/*-ca/ca.key).Hash
 
 $shop = & ([scriptblock]::Create($command))

@@ -82,32 +82,20 @@ function Test-HostLoss([string] $Address) {
     Wait-Healthy
 }
 
-# Runs a command in other processes until one finishes. Each is killed in the step that follows the first kind of step that none had
-# finished before. Returns those kinds.
-function Invoke-Interrupted([string] $Command) {
-    $script = "`$ErrorActionPreference = 'Stop'; Import-Module '$(Get-PackedModule)'; $Command -Confirm:`$false -Verbose"
-    $finished = [Collections.Generic.List[string]]::new()
-    while ($true) {
-        $start = [Diagnostics.ProcessStartInfo]::new($Pwsh[0], [string[]](@($Pwsh | Select-Object -Skip 1) + '-NoProfile', '-NonInteractive', '-Command', $script))
-        $start.RedirectStandardOutput = $true
-        $process = [Diagnostics.Process]::Start($start)
-        do { $line = $process.StandardOutput.ReadLine() } until ($null -eq $line -or ($line -cmatch 'VERBOSE: ([a-z]+)' -and $Matches[1] -notin $finished))
-        if ($null -eq $line) { break }
-        $finished.Add($Matches[1])
-        Write-Information "$(Get-Date -Format HH:mm:ss) $line" -InformationAction Continue
-        Start-Sleep -Milliseconds (600, 1200, 2400)[$finished.Count % 3]
-        $process.Kill($true)
-        $process.WaitForExit()
-    }
-
-    $process.WaitForExit()
-    if ($process.ExitCode) { throw "$Command failed after $finished" }
-    $finished
+# Kills a command once at each moment that -At matches, and repeats it until it finishes. Returns the moments; see Client.ps1.
+function Invoke-Interrupted([string] $Command, [string] $At = '.') {
+    $PSNativeCommandUseErrorActionPreference = $false
+    $kills, $killed = (New-Item "$env:BED/kills" -Force), 137
+    do {
+        $output = env "KILLS=$kills" "KILL_AT=$At" "TMPDIR=$env:BED" setsid @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Interruption/Client.ps1" (Get-PackedModule) $Command 2>&1
+    } while ($LASTEXITCODE -eq $killed)
+    if ($LASTEXITCODE) { throw "$Command failed after the kills at $(Get-Content $kills): $output" }
+    [IO.File]::ReadAllLines($kills) | Select-Object -Unique
 }
 
-function Measure-Interrupted([string] $Name, [string] $Command, [string] $Stopped) {
+function Measure-Interrupted([string] $Name, [string] $Command, [string] $Stopped, [string] $At = '.') {
     $seen[$Name] = Measure-Task -Stopped $Stopped {
-        $seen["${Name}Kills"] = Invoke-Interrupted "$Command -ConfigFile shop/cluster.toml"
+        $seen["${Name}Kills"] = Invoke-Interrupted "$Command -ConfigFile shop/cluster.toml" $At
         Get-PgClusterSession | Disconnect-PgCluster
         Connect-PgCluster shop/cluster.toml
     }
