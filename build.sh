@@ -318,4 +318,6 @@ esac
 
 # Without analyzers, and leaving no compiler behind: the tasks start one with their own settings.
 said=$(dotnet build build/Build.csproj -c Release -v quiet -nodeReuse:false -p:UseSharedCompilation=false -p:IsImplicitlyTriggeredBuild=true -p:OptimizeImplicitlyTriggeredBuild=true 2>&1 </dev/null) || die "build/Build.csproj does not build: $said"
-exec dotnet artifacts/bin/Build/release/pgcluster-build.dll "$@" "${pwsh[@]}"
+launcher=()
+case "$*" in 'test --all'*) launcher=(bash build/Tests/in-memory.sh) ;; esac
+exec "${launcher[@]}" dotnet artifacts/bin/Build/release/pgcluster-build.dll "$@" "${pwsh[@]}"

@@ -20,6 +20,8 @@ static class TestAreas
 
     public static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades", "UpgradeOutages"];
 
+    public static readonly string[] Simulated = [Simulation, "PlantedBugs"];
+
     // The longest beginning of a file's path counts.
     static readonly Dictionary<string, string[]> Listed = new(StringComparer.Ordinal)
     {
@@ -177,7 +179,7 @@ static class TestAreas
     [
         $"tests/Integration/{area}/", "tests/Integration/Fixtures/", "tests/Integration/Integration.csproj", "tests/Integration/xunit",
         "bench/Shared/", "tests/Unit/Support/FakeTimeProvider.cs", "tests/HandoffDaemon/",
-        .. area is Simulation or "PlantedBugs" ? ["tests/Simulation/"] : Array.Empty<string>(),
+        .. Simulated.Contains(area) ? ["tests/Simulation/"] : Array.Empty<string>(),
     ];
 
     /// <summary>The area of a Pester file and whether the quick run has it; one that is not listed is a mistake.</summary>

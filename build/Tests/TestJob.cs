@@ -11,6 +11,9 @@ sealed record TestJob(string Name, string Area, Func<TextWriter, CancellationTok
     /// <summary>True if its tests depend on timing, so that it runs without neighbors, and with the native agent.</summary>
     public bool IsAlone { get; init; }
 
+    /// <summary>True if it computes at the lowest priority, so that it can use the time in which the other jobs wait.</summary>
+    public bool IsBackground { get; init; }
+
     /// <summary>Something that exists once on a machine. Two jobs that need the same do not overlap.</summary>
     public string? Resource { get; init; }
 

@@ -1,6 +1,9 @@
 namespace PgCluster.Build;
 
-/// <summary>Runs jobs in their order, two at a time. More than two busy clusters miss the shipped timeouts on two cores.</summary>
+/// <summary>
+/// Runs jobs in their order, two at a time, and the background jobs beside them. More than two busy clusters miss the shipped timeouts on
+/// two cores.
+/// </summary>
 static class TestQueue
 {
     const int Slots = 2;
@@ -31,7 +34,9 @@ static class TestQueue
             await Task.WhenAll(running.Select(one => one.Task)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        bool MayStart(TestJob job) => running.Count < Slots && running.TrueForAll(other => MayOverlap(job, other.Job));
+        bool MayStart(TestJob job) => job.IsBackground
+            || (running.FindAll(other => other.Job?.IsBackground != true) is { Count: < Slots } neighbors
+                && neighbors.TrueForAll(other => MayOverlap(job, other.Job)));
     }
 
     static bool MayOverlap(TestJob job, TestJob? other) =>

@@ -22,7 +22,7 @@ sealed class XunitSuite(Repository repository, TestSelection selection, IReadOnl
         ];
         return filters.Length == 0
             ? null
-            : new("unit", TestAreas.Simulation, (output, token) => RunAsync("unit", "Unit", filters, output, token))
+            : new("unit", TestAreas.Simulation, (output, token) => RunAsync("unit", "Unit", filters, selection.JobTimeout, output, token))
             {
                 Sources = [""], NeedsAgent = false,
             };
@@ -50,10 +50,13 @@ sealed class XunitSuite(Repository repository, TestSelection selection, IReadOnl
     {
         var name = isTimed ? $"{area}.{TestPart.ShortLeases.Name}" : area;
         var filters = Filters("Integration", area, $"{Traits(selection.DepthOf(area)!.Value)}&(Lease{(isTimed ? "=" : "!=")}short)");
-        return new(name, area, (output, token) => RunAsync(name, "Integration", filters, output, token))
+        var isBackground = TestAreas.Simulated.Contains(area);
+        var timeout = selection.JobTimeout * (isBackground ? 4 : 1);
+        return new(name, area, (output, token) => RunAsync(name, "Integration", filters, timeout, output, token))
         {
             Sources = TestAreas.SourcesOf(area),
             IsAlone = isTimed || area == TestAreas.Pacemaker,
+            IsBackground = isBackground,
             Resource = TestAreas.ResourceOf(area),
             NeedsAgent = !TestAreas.WithoutAgent.Contains(area),
         };
@@ -71,7 +74,8 @@ sealed class XunitSuite(Repository repository, TestSelection selection, IReadOnl
 
     string ProgramOf(string project) => Path.Combine(repository.Output(project), $"PgCluster.Tests.{project}.dll");
 
-    async Task<SuiteResult> RunAsync(string name, string project, string[] filters, TextWriter output, CancellationToken cancellationToken)
+    async Task<SuiteResult> RunAsync(
+        string name, string project, string[] filters, TimeSpan timeout, TextWriter output, CancellationToken cancellationToken)
     {
         var report = repository.TestResult(name + ".xml");
         File.Delete(report);
@@ -84,7 +88,7 @@ sealed class XunitSuite(Repository repository, TestSelection selection, IReadOnl
             .. program[1..], "-noLogo", "-noColor", "-result-xml", report, "-preEnumerateTheories", "-parallelMode", "none",
             "-explicit", selection.Depth == TestDepth.Soak ? "on" : "off", .. filters.SelectMany(filter => (string[])["-filter", filter]),
         ];
-        var exit = await Tool.RunAsync(program[0], arguments, output, selection.JobTimeout, cancellationToken, environment, ToReport);
+        var exit = await Tool.RunAsync(program[0], arguments, output, timeout, cancellationToken, environment, ToReport);
         return (File.Exists(report) ? SuiteResult.FromXunit(name, XDocument.Load(report)) : new(name, 0, 0, 0)).WithExit(exit);
     }
 

@@ -76,10 +76,12 @@ public sealed class MutantBuild : IAsyncLifetime
         [
             "build", $"src/{Engine}", "-c", "Release", "-v", "quiet", "-m:1", "-nodeReuse:false", "-p:DebugType=none",
             "-p:GenerateDocumentationFile=false", "-p:ProduceReferenceAssembly=false", .. options,
+
+            // A compiler server of its own inherits the low priority.
+            "-p:SharedCompilationId=pgcluster-planted",
         ];
-        var result = await ProgramRunner.RunAsync(
-            new("dotnet", arguments) { WorkingDirectory = _root, MayLeaveChildren = true, Environment = ForCompiler },
-            TimeSpan.FromMinutes(10), TimeProvider.System, TestContext.Current.CancellationToken);
+        var result = await BackgroundProgram.RunAsync(
+            new("dotnet", arguments) { WorkingDirectory = _root, MayLeaveChildren = true, Environment = ForCompiler });
         Assert.True(result.ExitCode == 0, result.Output + result.Error);
         Copy(Path.Combine(_root, "artifacts", "bin", Engine, "release", $"{Engine}.dll"), Path.Combine(SimulatorFolder, $"{Engine}.dll"));
     }

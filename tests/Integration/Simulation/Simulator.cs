@@ -13,6 +13,6 @@ internal static class Simulator
         return result.Output;
     }
 
-    public static Task<ProgramResult> TryAsync(string folder, string[] arguments) => ProgramRunner.RunAsync(
-        new(Path.Combine(folder, Program), arguments), TimeSpan.FromHours(6), TimeProvider.System, TestContext.Current.CancellationToken);
+    public static Task<ProgramResult> TryAsync(string folder, string[] arguments) =>
+        BackgroundProgram.RunAsync(new(Path.Combine(folder, Program), arguments));
 }

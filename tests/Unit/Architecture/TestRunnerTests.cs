@@ -65,7 +65,7 @@ public sealed class TestRunnerTests
         TestJob[] jobs =
         [
             Job("timed") with { IsAlone = true }, Job("a") with { Resource = "r" }, Job("b") with { Resource = "r" }, Job("c"),
-            Job("early") with { NeedsAgent = false },
+            Job("early") with { NeedsAgent = false }, Job("background") with { IsBackground = true },
         ];
         var ends = jobs.Select(job => job.Name).Append("agent").ToDictionary(name => name, _ => new TaskCompletionSource());
         var starts = System.Threading.Channels.Channel.CreateUnbounded<string>();
@@ -75,11 +75,12 @@ public sealed class TestRunnerTests
             return ends[job.Name].Task;
         });
 
-        await ExpectAsync("early after 0", "agent");
+        await ExpectAsync("early after 0");
+        await ExpectAsync("background after 0", "agent");
         await ExpectAsync("a after 1", "early");
         await ExpectAsync("c after 2", "c", "a");
         await ExpectAsync("b after 4", "b");
-        await ExpectAsync("timed after 5", "timed");
+        await ExpectAsync("timed after 5", "timed", "background");
         await queue;
 
         async Task ExpectAsync(string start, params string[] thenEnding)
