@@ -4,7 +4,7 @@
 set -euo pipefail
 
 cache=/var/cache/pgcluster-hosts
-image=$cache/$1-3
+image=$cache/$1-4
 mkdir -p $cache
 exec 9>$cache/lock
 flock 9
@@ -20,7 +20,7 @@ if [ ! -d "$image" ]; then
     chroot "$new"/root sh -ec 'apt-get clean; apt-get update; apt-get install -y --download-only postgresql pgbouncer etcd-server etcd-client pgbackrest
         apt-get install -y --download-only --no-install-recommends patroni python3-etcd'
     mv "$new"/root/var/cache/apt/archives/*.deb "$new"/repository
-    (cd "$new"/repository && dpkg-scanpackages . >Packages)
+    bash "$(dirname "$0")/repository.sh" "$new"/repository
     echo 'deb [trusted=yes] file:/opt/repository ./' >"$new"/root/etc/apt/sources.list
     rm -rf "$new"/root/var/lib/apt/lists/* "$new"/root/etc/resolv.conf
     mv "$new" "$image"

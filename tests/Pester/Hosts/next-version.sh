@@ -27,7 +27,7 @@ add_repository() {
     mkdir -p "$folder.new/partial"
     image_apt update
     image_apt -o Dir::Cache::Archives="$folder.new" install --download-only "${@:2}"
-    (cd "$folder.new" && dpkg-scanpackages . >Packages)
+    bash "$(dirname "$0")/repository.sh" "$folder.new"
     mv "$folder.new" "$folder"
 }
 
