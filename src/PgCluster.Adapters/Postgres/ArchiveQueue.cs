@@ -104,6 +104,18 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
         }
     }
 
+    /// <summary>Another node that was promoted within the same segment may have archived a partial segment of the same name.</summary>
+    internal void RememberPartialSegments()
+    {
+        if (Waiting(dataDirectory).Where(IsPartial).Except(Inherited()).ToList() is { Count: > 0 } names)
+        {
+            DurableFile.Write(_inheritedFile, string.Join('\n', names.Concat(Inherited())), Mode, owner);
+        }
+    }
+
+    /// <summary>True for the last segment of a former timeline. Recovery reads that WAL from the next timeline instead.</summary>
+    internal static bool IsPartial(string name) => name.EndsWith(".partial", StringComparison.Ordinal);
+
     /// <summary>The files of <see cref="Remember"/> that are not archived yet.</summary>
     internal IReadOnlyList<string> Inherited() => [.. DurableFile.ReadOrEmpty(_inheritedFile, owner).Split('\n')
         .Where(name => name == Path.GetFileName(name) && File.Exists(Path.Combine(_wal, name)) && !File.Exists(Mark(name, Done)))];

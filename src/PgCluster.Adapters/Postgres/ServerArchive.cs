@@ -38,6 +38,7 @@ internal sealed class ServerArchive(
             return;
         }
 
+        queue.RememberPartialSegments();
         if (queue.Inherited() is not { Count: > 0 } files)
         {
             queue.ForgetInherited();
@@ -186,7 +187,7 @@ internal sealed class ServerArchive(
             return;
         }
 
-        if (command.Length == 0 || server.SkippedTimelines.IsSkipped(file))
+        if (command.Length == 0 || ArchiveQueue.IsPartial(file) || server.SkippedTimelines.IsSkipped(file))
         {
             PostgresLog.RefusalAccepted(server.Logger, server.Options.NodeName, file);
         }

@@ -91,6 +91,27 @@ public sealed class WalArchiveTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
+    public async Task The_partial_segment_of_another_promoted_node_does_not_block_the_archiver()
+    {
+        await StartAsync("on");
+        await LearnAsync();
+        await _lab.QueryAsync("pg01", "CREATE TABLE last_segment ()");
+        var last = await _lab.QueryAsync("pg01", "SELECT pg_walfile_name(pg_current_wal_lsn())");
+        await File.WriteAllTextAsync(Path.Combine(Archive.Directory, last + ".partial"), "other", Token);
+        await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
+
+        await FailOverAsync();
+        await _lab["pg02"].Archive.ResumeRestoreCommandAsync(TimeSpan.Zero, Token);
+        var next = await SwitchAsync("pg02");
+        await UntilArchivedAsync();
+
+        Assert.Equal(last + ".partial", await _lab.QueryAsync("pg02", "SELECT last_failed_wal FROM pg_stat_archiver"));
+        Assert.Contains(next, Archive.Files);
+        Assert.Null((await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
     public async Task An_archive_that_is_down_after_the_promotion_is_not_taken_for_one_that_refuses()
     {
         await StartAsync("on");
