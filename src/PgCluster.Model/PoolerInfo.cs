@@ -144,6 +144,9 @@ public sealed record PoolerSettings
     /// <summary>client_tls_sslmode, for example disable or require.</summary>
     public string? ClientTlsMode { get; init; }
 
+    /// <summary>server_tls_sslmode; null if the proxy is older than version 0.4.0.</summary>
+    public string? ServerTlsMode { get; init; }
+
     /// <inheritdoc/>
     public override string ToString() => $"max_client_conn = {MaxClientConnections}, query_wait_timeout = {QueryWaitTimeoutSeconds}";
 }

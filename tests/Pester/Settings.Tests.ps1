@@ -35,6 +35,11 @@ Describe 'Settings' -Tag Cluster {
         (Get-PgClusterSetting fsync).Value | Should -Be on
     }
 
+    It 'that stop the queries on standbys cause a warning' {
+        $null = Set-PgClusterSetting @{ default_transaction_isolation = 'serializable' } -WhatIf -WarningVariable warnings 3>$null
+        "$warnings" | Should -Match default_transaction_isolation
+    }
+
     It 'stay pending with -NoRestart, until the nodes are restarted' {
         (Set-PgClusterSetting @{ shared_buffers = '40MB' } -NoRestart 3>$null).Outcome | Should -Be Succeeded
         (Get-PgClusterSetting shared_buffers).PendingValue | Should -Be '40MB'

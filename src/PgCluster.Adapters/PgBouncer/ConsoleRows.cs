@@ -122,6 +122,7 @@ internal static class ConsoleRows
             MaxClientConnections = (int?)Number("max_client_conn"),
             MaxPreparedStatements = (int?)Number("max_prepared_statements") ?? 0,
             ClientTlsMode = setup.Settings.GetValueOrDefault("client_tls_sslmode"),
+            ServerTlsMode = setup.Settings.GetValueOrDefault("server_tls_sslmode"),
         };
 
         double? Number(string key) =>

@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Etcd;
+using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -12,6 +13,13 @@ public sealed class RequiredTlsTests(LoginLab lab) : IClassFixture<LoginLab>
     {
         await lab.ApplyAsync(new() { AddRules = ["host app app 127.0.5.0/24 scram-sha-256"] });
         Assert.True(await LoginAttempt.IsAdmittedAsync(lab.PortOf("pg01"), new("127.0.5.9", "app", "app", UsesTls: false)));
+
+        // The servers offer TLS, and no session shows that this pooler would not use it.
+        await ChangeServerTlsAsync("verify-full", "disable");
+        Assert.Contains(
+            (await lab.PlanAsync(new() { AddRules = ["hostnossl all all all reject"] })).Plan.Checks,
+            check => check is { Name: "AccessMembers", Status: CheckStatus.Failed });
+        await ChangeServerTlsAsync("disable", "verify-full");
 
         await lab.ApplyAsync(new() { AddRules = ["hostnossl all all all reject"] });
 
@@ -36,5 +44,19 @@ public sealed class RequiredTlsTests(LoginLab lab) : IClassFixture<LoginLab>
         var versions = await EtcdVersions.ReadAsync(lab.Store.Client.Options, hidden, ClusterLab.Token);
 
         Assert.Equal(health.Endpoints[0].Version, Assert.Single(versions)?.ToString());
+    }
+
+    private async Task ChangeServerTlsAsync(string from, string to)
+    {
+        var pooler = lab.Config.Poolers.Single(p => p.Name == "pg02");
+        foreach (var file in (string[])[pooler.TemplateFile, pooler.ConfigFile])
+        {
+            var text = await File.ReadAllTextAsync(file, ClusterLab.Token);
+            await File.WriteAllTextAsync(file, text.Replace($"= {from}", $"= {to}", StringComparison.Ordinal), ClusterLab.Token);
+        }
+
+        lab.Process("pgbouncer-" + pooler.Name).Signal(UnixSignal.Hangup);
+        await Poll.UntilAsync("the pooler has reloaded", async () =>
+            (await lab.Cluster.GetPoolersAsync(ClusterLab.Token)).Single(p => p.Name == pooler.Name).Settings?.ServerTlsMode == to);
     }
 }

@@ -55,6 +55,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await using var console = bouncer.Console();
         await SetAsync(bouncer, "query_timeout = '7.5'");
         await SetAsync(bouncer, "tcp_user_timeout = 1500");
+        await SetAsync(bouncer, "server_tls_sslmode = 'allow'");
 
         Assert.Equal(
             new PoolerSettings
@@ -66,6 +67,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
                 TcpKeepIdleSeconds = 0,
                 MaxClientConnections = 200,
                 ClientTlsMode = "disable",
+                ServerTlsMode = "allow",
             },
             (await console.LookAsync(Token)).Counts.Settings! with { TransactionTimeoutSeconds = null, MaxPreparedStatements = null });
     }

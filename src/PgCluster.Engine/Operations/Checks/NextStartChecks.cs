@@ -64,7 +64,7 @@ internal static class NextStartChecks
             "put the settings that the server needs into postgresql.conf; the agent passes none on the command line")),
         .. start is { Unread: null } ? [] : (PreflightCheck[])[new(CanStart, CheckStatus.Warning,
             $"the next server start on {node} was not checked: {start?.Unread ?? "its agent did not report on it"}",
-            "upgrade the agent if it is version 0.1.0; otherwise check the agent log")],
+            start is null ? "upgrade the agent if it is version 0.1.0; otherwise check the agent log" : $"correct that on {node}")],
     ];
 
     private static PreflightCheck[] BootOf(string node, HostUnits units, CheckStatus armed) => units switch

@@ -13,11 +13,12 @@ internal static class AccessChecks
     /// <summary>The check whose warning requires a confirmation.</summary>
     public const string Sessions = "AccessSessions";
 
-    public static IEnumerable<PreflightCheck> Run(SettingsSurvey survey, SettingsProposal proposal, ClusterConfig config)
+    public static IEnumerable<PreflightCheck> Run(SettingsSurvey survey, SettingsProposal proposal, ClusterView view, ClusterConfig config)
     {
         var rules = ManagedAccess.Compose(proposal.Next.Access!, config);
+        bool[] poolersAskForTls = [.. view.Poolers.Select(pooler => AsksForTls(pooler.Pooler, config)).DefaultIfEmpty(true).Distinct()];
         PreflightCheck[] refusals =
-            [.. survey.Servers.SelectMany(node => Refusals(node.Key, node.Value, rules, proposal, config)).Distinct()];
+            [.. survey.Servers.SelectMany(node => Refusals(node.Key, node.Value, poolersAskForTls, rules, proposal, config)).Distinct()];
         HbaRule[] added = [.. proposal.Next.Access!.Rules.Except(proposal.Before.Access!.Rules).Select(HbaRule.Parse)];
         return
         [
@@ -72,17 +73,24 @@ internal static class AccessChecks
             SettingSecrets.ShowRule($"'{rule.Text}' does not apply to the logins that '{admission.After.Text}' admits first"),
             isGenerated ? "also add 'generated agents|replication TYPE METHOD'" : "choose an earlier position, unless that is intended");
 
+    /// <summary>A pooler that does not report its mode is assumed to have the generated template.</summary>
+    private static bool AsksForTls(PoolerInfo pooler, ClusterConfig config) =>
+        pooler.Settings?.ServerTlsMode is { } mode ? mode is not ("disable" or "allow") : config.Postgres.CaFile.Length > 0;
+
     private static IEnumerable<PreflightCheck> Refusals(
-        string node, NodeConfiguration server, IReadOnlyList<HbaRule> rules, SettingsProposal proposal, ClusterConfig config)
+        string node, NodeConfiguration server, bool[] poolersAskForTls, IReadOnlyList<HbaRule> rules, SettingsProposal proposal,
+        ClusterConfig config)
     {
         var (matcher, old) = (new HbaMatcher(server.Addresses), SettingsAssessment.RulesIn(server));
         string[] members = [.. config.Nodes.Select(n => n.Host).SelectMany(matcher.AddressesOf)];
         string[] poolers = [.. ManagedAccess.PoolerHosts(config).SelectMany(matcher.AddressesOf)];
-        var usesTls = server.Settings.GetValueOrDefault("ssl")?.Value == "on";
+        var offersTls = server.Settings.GetValueOrDefault("ssl")?.Value == "on";
 
         // An idle pooler has no session.
         foreach (var login in server.Logins.Concat(
-            poolers.Select(address => new SessionLogin(address, HbaMatcher.AnyName, HbaMatcher.AnyName, usesTls))))
+            from address in poolers
+            from asksForTls in poolersAskForTls
+            select new SessionLogin(address, HbaMatcher.AnyName, HbaMatcher.AnyName, offersTls && asksForTls)))
         {
             var (before, (after, isCertain)) = (matcher.Find(old, login).Rule, matcher.Find(rules, login));
             var effect = after is not { Rejects: false } ? $"{(isCertain ? "refuse" : "may refuse")} {Describe(login)}"
@@ -97,6 +105,7 @@ internal static class AccessChecks
                     ? new("AccessMembers", CheckStatus.Failed,
                         $"on {node}, the new rules {effect}, which is a node or pooler of the cluster",
                         "change the rules, or add 'generated poolers TYPE METHOD'; "
+                            + "to require TLS, first set ssl on the servers and server_tls_sslmode in the poolers' templates; "
                             + "to exclude a role that uses a pooler, terminate its sessions first",
                         Reason.InvalidArgument)
                     : new(Sessions, CheckStatus.Warning, $"on {node}, the new rules {effect}",

@@ -56,7 +56,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         [
             .. nodes, .. SettingsChecks.Values(survey, proposal, Details), .. SettingsChecks.Trials(trials, errors),
             .. SettingsChecks.CustomNames(proposal, trials), .. edits,
-            .. proposal.WritesAccess ? AccessChecks.Run(survey, proposal, Config) : AccessChecks.OfUnchangedFiles(survey),
+            .. proposal.WritesAccess ? AccessChecks.Run(survey, proposal, view, Config) : AccessChecks.OfUnchangedFiles(survey),
             .. proposal.WritesAccess ? PoolerRuleChecks.Run(view, proposal) : [], .. proposal.Notes,
             .. assessment.Restarts.Nodes.Count > 0 ? assessment.RestartPlan.Checks.Except(basics) : [],
         ];

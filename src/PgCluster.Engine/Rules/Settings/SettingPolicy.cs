@@ -43,6 +43,7 @@ internal static class SettingPolicy
         ("synchronous_commit", "remote_write") => "a power failure of two nodes can lose acknowledged commits",
         ("wal_log_hints", "off") => "without data checksums, a former primary needs a base backup instead of pg_rewind",
         ("archive_mode", "off") => "point-in-time recovery ends at this change",
+        ("default_transaction_isolation", "serializable") => "the standbys refuse queries",
         ("recovery_min_apply_delay", not "0") => "a delayed standby cannot be promoted",
         _ => null,
     };
