@@ -14,8 +14,8 @@ public sealed class QuorumTests(OwnListLab lab) : IClassFixture<OwnListLab>
 
     [Theory]
     [InlineData("ANY 1 (pg01, pg02, pg03)")]
-    [InlineData("FIRST 1 (PG01, PG02, PG03)", Traits = ["Run", "soak"])]
-    [InlineData("ANY 1 (*)", Traits = ["Run", "soak"])]
+    [InlineData("FIRST 1 (PG01, PG02, PG03)")]
+    [InlineData("ANY 1 (*)")]
     [Trait("Guarantee", "manual-synchronous")]
     public async Task A_list_that_is_the_same_on_every_node_allows_an_automatic_and_a_forced_failover(string list)
     {

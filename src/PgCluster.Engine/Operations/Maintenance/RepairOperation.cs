@@ -88,7 +88,8 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             : throw new PgClusterException(
                 Reason.PlanStale,
                 $"{leader?.Node ?? "no node"} is the leader now{(leader is null ? "" : $", on timeline {leader.Timeline}")}, "
-                    + $"but the plan is for a standby of {Details.Upstream} on timeline {Details.UpstreamTimeline}") { Target = Details.Name };
+                    + $"but the plan is for a standby of {Details.Upstream} on timeline {Details.UpstreamTimeline}")
+            { Target = Details.Name };
     }
 
     private async Task<string> BringBackAsync(CancellationToken cancellationToken)
