@@ -19,7 +19,6 @@ sealed class PesterSuite(Repository repository, TestSelection selection, string?
         select new TestJob(name, area, (output, token) => RunAsync(name, file, output, token))
         {
             Sources = [$"tests/Pester/{Path.GetFileName(file)}"],
-            IsAlone = area == TestAreas.Pacemaker,
             Resource = TestAreas.ResourceOf(name),
             NeedsAgent = !TestAreas.IsWithoutAgent(file),
             ShowsOutput = selection.IsOnlyTour,

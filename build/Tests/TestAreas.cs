@@ -7,7 +7,6 @@ namespace PgCluster.Build;
 static class TestAreas
 {
     public const string Bench = "Bench";
-    public const string Pacemaker = "Pacemaker";
     public const string Simulation = "Simulation";
     public const string Tour = "Tour";
 
@@ -170,7 +169,7 @@ static class TestAreas
     public static string? ResourceOf(string job) => job switch
     {
         "Examples.Tests" or "Runbook.Tests" => "the playground named demo",
-        "Playground" or "Patroni.Tests" => "the network of a playground's hosts",
+        "Playground" or "Patroni.Tests" or "Pacemaker" or "Pacemaker.Tests" => "the network of a playground's hosts",
         _ => null,
     };
 

@@ -1,6 +1,6 @@
 namespace PgCluster.Build;
 
-/// <summary>One process in the queue of a test run. It runs its tests one at a time, and is the unit that a resumed run repeats.</summary>
+/// <summary>One process in the queue of a test run. It is the unit that a resumed run repeats.</summary>
 /// <param name="Area">See <see cref="TestAreas"/>.</param>
 /// <param name="RunAsync">Runs the tests, and writes their output.</param>
 sealed record TestJob(string Name, string Area, Func<TextWriter, CancellationToken, Task<SuiteResult>> RunAsync)

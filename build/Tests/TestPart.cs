@@ -24,6 +24,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("backups", "Backups"),
         new("host-major-upgrade", "HostMajorUpgrade"),
         new("interrupted-upgrades", "InterruptedUpgrades"),
+        new("pacemaker", "Pacemaker"),
         new("restores", "Restores"),
         new("privileges", "Privileges"),
         new("adapters", "Etcd", "Grpc", "Handoff", "Leadership", "Measurement", "PgBouncer", "Playground", "Postgres"),
@@ -57,7 +58,6 @@ sealed record TestPart(string Name, params string[] Areas)
         new("on-call", "OnCall"),
         new("windows", "Windows"),
         ShortLeases,
-        new("pacemaker", "Pacemaker"),
         Bench,
     ];
 

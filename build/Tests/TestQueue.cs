@@ -39,6 +39,9 @@ static class TestQueue
                 && neighbors.TrueForAll(other => MayOverlap(job, other.Job)));
     }
 
+    /// <summary>The part of a job's duration that it adds to a run in which all slots are busy.</summary>
+    public static double ShareOf(TestJob job) => job.IsBackground ? 0 : job.IsAlone ? 1 : 1.0 / Slots;
+
     static bool MayOverlap(TestJob job, TestJob? other) =>
         !job.IsAlone && (other is null ? !job.NeedsAgent : !other.IsAlone && (job.Resource is null || job.Resource != other.Resource));
 }

@@ -45,6 +45,8 @@ sealed class TestReport(TestSelection selection, IReadOnlyList<TestJob> jobs, Li
         if (_resumed > 0)
         {
             log.WriteLine($"{_resumed} of {jobs.Count} jobs had passed earlier with the same inputs.");
+            var minutes = results.Sum(r => r.Duration.TotalMinutes * TestQueue.ShareOf(jobs.Single(job => job.Name == r.Name)));
+            log.WriteLine($"Together, all jobs have occupied the queue for {Math.Ceiling(minutes)} minutes.");
         }
 
         if (selection.IsOnlyTour)

@@ -55,7 +55,7 @@ sealed class XunitSuite(Repository repository, TestSelection selection, IReadOnl
         return new(name, area, (output, token) => RunAsync(name, "Integration", filters, timeout, output, token))
         {
             Sources = TestAreas.SourcesOf(area),
-            IsAlone = isTimed || area == TestAreas.Pacemaker,
+            IsAlone = isTimed,
             IsBackground = isBackground,
             Resource = TestAreas.ResourceOf(area),
             NeedsAgent = !TestAreas.WithoutAgent.Contains(area),
@@ -85,7 +85,10 @@ sealed class XunitSuite(Repository repository, TestSelection selection, IReadOnl
         string[] arguments =
         [
             // Without -preEnumerateTheories, the filters ignore the traits of a theory's rows.
-            .. program[1..], "-noLogo", "-noColor", "-result-xml", report, "-preEnumerateTheories", "-parallelMode", "none",
+            .. program[1..], "-noLogo", "-noColor", "-result-xml", report, "-preEnumerateTheories",
+
+            // A job without neighbors has room for two clusters.
+            "-parallelMode", name.EndsWith(TestPart.ShortLeases.Name, StringComparison.Ordinal) ? "collections" : "none",
             "-explicit", selection.Depth == TestDepth.Soak ? "on" : "off", .. filters.SelectMany(filter => (string[])["-filter", filter]),
         ];
         var exit = await Tool.RunAsync(program[0], arguments, output, timeout, cancellationToken, environment, ToReport);

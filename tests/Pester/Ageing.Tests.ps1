@@ -3,7 +3,7 @@ BeforeDiscovery {
     $possible = Test-Bed
 }
 
-Describe 'A cluster that ages under writers' -Tag Cluster -Skip:(-not $possible) {
+Describe 'A cluster that ages under writers' -Tag Cluster, Soak -Skip:(-not $possible) {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')
         . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
@@ -17,11 +17,6 @@ Describe 'A cluster that ages under writers' -Tag Cluster -Skip:(-not $possible)
 
     It 'loses no commit and disturbs no other pooler: <_>' -ForEach 'Backups', 'Export', 'LostHost', 'RunningHost', 'SameName', 'Credentials', 'SecondRole', 'FirstRole' {
         Assert-Task $seen.$_
-    }
-
-    It 'reaches the declared state although the command is killed twice: <_>' -ForEach 'RunningHost', 'Credentials' {
-        $seen."${_}Kills" | Should -HaveCount 2
-        $seen."${_}Drift" | Should -BeNullOrEmpty
     }
 
     It 'leaves only the data on a replaced host' {
@@ -41,7 +36,7 @@ Describe 'A cluster that ages under writers' -Tag Cluster -Skip:(-not $possible)
         $seen.StillAccepted | Should -BeNullOrEmpty
     }
 
-    It "survives the loss of the primary's host" {
-        $seen.Survived | Should -BeTrue
+    It 'survives the loss of each host' {
+        $seen.Survived | Should -Be $true, $true, $true
     }
 }

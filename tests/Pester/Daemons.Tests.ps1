@@ -13,7 +13,7 @@ AfterAll {
     if ($name) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
 }
 
-Describe 'The daemons of a cluster' -Tag Cluster {
+Describe 'The daemons of a cluster' -Tag Cluster, Soak {
     It 'shows every agent and every proxy once, with its process' {
         $daemons = @(Get-PgDaemon)
         $daemons | Should -BeOfType PgCluster.ClusterDaemon

@@ -55,7 +55,7 @@ AfterAll {
     if ($demo) { Remove-PgPlayground demo -Confirm:$false -ErrorAction Ignore }
 }
 
-Describe 'The examples of <Command>' -Tag Cluster -ForEach $cases {
+Describe 'The examples of <Command>' -Tag Cluster, Soak -ForEach $cases {
     BeforeAll {
         Push-Location $TestDrive
         $connected = Connect-PgCluster $demo.ConfigFile

@@ -19,7 +19,7 @@ BeforeAll {
 Describe 'A cluster that New-PgCluster of version 0.2.0 created' -Tag Cluster, Soak -Skip:(-not $possible) {
     BeforeAll {
         $env:PREVIOUS_MODULE = Get-Release module e5e80ba9
-        $seen = Invoke-Scenario PreviousCluster
+        $seen = Invoke-Scenario UpgradedCluster
     }
 
     It 'is warned that a reader controls etcd, until it is updated' {
@@ -40,6 +40,24 @@ Describe 'A cluster that New-PgCluster of version 0.2.0 created' -Tag Cluster, S
     }
 
     It 'is upgraded without an error of a client, and still serves the old module' { Assert-Upgraded }
+
+    It 'survives the loss of a standby after a lost host was removed and another added' {
+        Assert-Task $seen.Replaced
+        $seen.Members | Should -Be pg01, pg02, pg04
+        $seen.Survived | Should -BeTrue
+    }
+
+    It 'recovers from expired certificates' {
+        $seen.WhileExpired | Should -Match 'certificate verify failed'
+        $seen.Renewed | Should -Be 1
+    }
+
+    It 'recovers from the loss of its directory, which no longer gives access' {
+        $seen.Recovered | Should -Be 1
+        $seen.SamePassphrase | Should -BeTrue
+        $seen.Stolen | Should -Be '6432 user=app'
+        $seen.OldDirectory | Should -Match 'check HostIdentity'
+    }
 }
 
 Describe 'A cluster that New-PgCluster of version 0.3.0 created' -Tag Cluster -Skip:(-not $possible) {
@@ -58,23 +76,5 @@ Describe 'A cluster that New-PgCluster of version 0.3.0 created' -Tag Cluster -S
 
     It "is warned that the roles of Debian's etcd can be bypassed" {
         $seen.StoreRoles | Should -Be Warning
-    }
-
-    It 'survives the loss of a standby after a lost host was removed and another added' {
-        Assert-Task $seen.Replaced
-        $seen.Members | Should -Be pg01, pg02, pg04
-        $seen.Survived | Should -BeTrue
-    }
-
-    It 'recovers from expired certificates' {
-        $seen.WhileExpired | Should -Match 'certificate verify failed'
-        $seen.Renewed | Should -Be 1
-    }
-
-    It 'recovers from the loss of its directory, which no longer gives access' {
-        $seen.Recovered | Should -Be 1
-        $seen.SamePassphrase | Should -BeTrue
-        $seen.Stolen | Should -Be '6432 user=app'
-        $seen.OldDirectory | Should -Match 'check HostIdentity'
     }
 }

@@ -2,7 +2,7 @@
 
 BeforeDiscovery { . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1') }
 
-Describe 'A cluster that is set up by hand' -Tag Cluster -Skip:(-not (Test-Bed)) {
+Describe 'A cluster that is set up by hand' -Tag Cluster, Soak -Skip:(-not (Test-Bed)) {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')
         . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')

@@ -17,7 +17,7 @@ AfterAll {
     if ($name) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
 }
 
-Describe 'A cluster that is under management' -Tag Cluster {
+Describe 'A cluster that is under management' -Tag Cluster, Soak {
     It 'says so, and is not taken over again' {
         $checks = Initialize-PgCluster -Check
         $checks | Should -BeOfType PgCluster.PreflightCheck
@@ -29,7 +29,7 @@ Describe 'A cluster that is under management' -Tag Cluster {
     }
 }
 
-Describe 'Nodes that come and go' -Tag Cluster {
+Describe 'Nodes that come and go' -Tag Cluster, Soak {
     It 'shows what would be done and changes nothing' {
         $steps = Add-PgClusterNode @new -WhatIf
         $steps | Should -BeOfType PgCluster.PlanStep

@@ -47,7 +47,7 @@ AfterAll {
     if ($name) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
 }
 
-Describe 'A new cluster' -Tag Cluster {
+Describe 'A new cluster' -Tag Cluster, Soak {
     It 'is planned, with every check, and nothing is done' {
         $checks = Initialize-PgCluster -New -Check
         $checks | Should -BeOfType PgCluster.PreflightCheck

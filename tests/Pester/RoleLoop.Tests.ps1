@@ -16,7 +16,7 @@ AfterAll {
     if ($name) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
 }
 
-Describe 'Roles that the leader keeps' -Tag Cluster {
+Describe 'Roles that the leader keeps' -Tag Cluster, Soak {
     It 'come to three voters and a non-voting standby by themselves' {
         Wait-Until { @(Get-PgClusterHistory | Where-Object Kind -EQ 'role').Count -gt 0 } 'the leader to have given roles'
         Wait-Until { (Get-Role) -join ', ' -eq 'StandBy 1, Voter 3' } 'three voters and a non-voting standby'

@@ -22,7 +22,7 @@ AfterAll {
     if ($name) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
 }
 
-Describe 'Repairing a node' -Tag Cluster {
+Describe 'Repairing a node' -Tag Cluster, Soak {
     BeforeAll { Wait-Calm }
 
     It 'leaves one alone that streams, and says so' {
@@ -104,7 +104,7 @@ Describe 'Repairing a node' -Tag Cluster {
     }
 }
 
-Describe 'Restarting nodes' -Tag Cluster {
+Describe 'Restarting nodes' -Tag Cluster, Soak {
     BeforeAll { Wait-Calm }
 
     It 'shows the order with -WhatIf and changes nothing' {
@@ -146,7 +146,7 @@ Describe 'Restarting nodes' -Tag Cluster {
     }
 }
 
-Describe 'Taking a node out of service' -Tag Cluster {
+Describe 'Taking a node out of service' -Tag Cluster, Soak {
     BeforeAll { Wait-Calm }
 
     It 'shows what draining the primary would do' {
@@ -193,7 +193,7 @@ Describe 'Taking a node out of service' -Tag Cluster {
     }
 }
 
-Describe 'What the cluster knows of a node' -Tag Cluster {
+Describe 'What the cluster knows of a node' -Tag Cluster, Soak {
     BeforeAll { Wait-Calm }
 
     It 'shows what would change and changes nothing' {
@@ -263,7 +263,7 @@ Describe 'What the cluster knows of a node' -Tag Cluster {
     }
 }
 
-Describe 'Waiting for nodes' -Tag Cluster {
+Describe 'Waiting for nodes' -Tag Cluster, Soak {
     BeforeAll { Wait-Calm }
 
     It 'passes them on when they are ready' {

@@ -104,7 +104,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
 
     [Theory]
     [InlineData("passphrase", "the passphrase is wrong")]
-    [InlineData("mount", "does not exist on")]
+    [InlineData("mount", "does not exist on", Traits = ["Run", "soak"])]
     public async Task An_unusable_repository_gives_its_cause_and_leaves_the_cluster_alone(string fault, string cause)
     {
         Assert.SkipWhen(fault == "mount" && lab.Config.Backup.S3 is not null, "not applicable: the repository is not a directory");
@@ -231,6 +231,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task The_writes_that_a_failover_gave_up_are_found_with_the_backup()
     {
         await lab.WriteAsync(

@@ -5,7 +5,7 @@ using static PgCluster.Tests.Integration.Backups.BackupLab;
 namespace PgCluster.Tests.Integration.Backups;
 
 /// <summary>A backup must not push a file that the archiver may be pushing.</summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class QueuedWalTests
 {
     private const string History = "00000002.history";
@@ -38,7 +38,6 @@ public sealed class QueuedWalTests
     }
 
     [Fact]
-    [Trait("Run", "soak")]
     public async Task A_failed_backup_does_not_push_the_segment_of_a_slow_archiver()
     {
         await using var lab = await StartAsync([], nodes: 1);

@@ -67,6 +67,7 @@ public sealed class RepositoryUpkeepTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_second_repository_gets_every_backup_and_files_that_cannot_be_right_end_a_range()
     {
         await using var lab = await StartAsync([], nodes: 1);
@@ -88,6 +89,7 @@ public sealed class RepositoryUpkeepTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_staging_copy_is_filled_and_refreshed_from_a_repository_that_it_only_reads()
     {
         await using var source = await StartAsync([], nodes: 1);

@@ -6,7 +6,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>Agents that are no superuser at their servers, by the statements in docs/how-to/configure.md.</summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<RepairLab>
 {
     private const string Role = "pgcluster";

@@ -11,6 +11,7 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task An_automatic_failover_leaves_no_gap_although_the_old_primary_does_not_return()
     {
         var primary = await lab.ReadyAsync();

@@ -29,6 +29,7 @@ public sealed class DocumentedConfigurationTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Two_nodes_and_an_observer_keep_their_quorum_through_an_automatic_failover()
     {
         // The vote of the lost node does not expire during the test, so the majority needs the observer.

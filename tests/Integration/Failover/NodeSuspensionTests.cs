@@ -99,7 +99,7 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task Sessions_that_outlive_the_drain_are_named()
     {
         await lab.WaitUntilSoundAsync();
@@ -142,7 +142,7 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task A_node_can_be_suspended_while_a_pooler_host_is_silent()
     {
         await lab.WaitUntilSoundAsync();

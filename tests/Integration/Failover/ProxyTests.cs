@@ -104,7 +104,7 @@ public sealed class ProxyTests(ClusterLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task A_failover_that_is_forced_past_a_broken_template_names_its_pooler_and_the_others_serve_at_once()
     {
         await lab.WaitUntilSoundAsync();

@@ -66,7 +66,7 @@ public sealed class StandbyLeaseTests(StandbyLeaseLab lab) : IClassFixture<Stand
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task A_frozen_primary_continues_when_its_killed_agent_is_restarted()
     {
         var primary = await PrimaryWithLeaseAsync();

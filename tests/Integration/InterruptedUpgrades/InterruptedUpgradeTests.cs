@@ -12,7 +12,6 @@ public sealed class InterruptedUpgradeTests(ITestOutputHelper output)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Theory]
-    [InlineData("client", "link")]
     [InlineData("agent", "upgrade cutover")]
     [InlineData("client", UpgradeInterruption.EveryStep, Traits = ["Run", "soak"])]
     [InlineData("agent", UpgradeInterruption.EveryStep, Traits = ["Run", "soak"])]

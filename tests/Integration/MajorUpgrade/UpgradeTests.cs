@@ -60,6 +60,7 @@ public sealed class UpgradeTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_tablespace_a_linked_pg_wal_a_separate_configuration_and_a_cascade_are_kept()
     {
         const string Script = """

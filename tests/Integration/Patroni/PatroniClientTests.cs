@@ -100,7 +100,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task A_Patroni_that_hangs_on_the_request_is_reported_and_the_clients_continue()
     {
         var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);
@@ -174,7 +174,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
     public Task A_major_upgrade_is_refused_with_the_reason() => UpgradeRefusalTests.AssertRefusedUnderAsync("Patroni", lab.Cluster);
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task Maintenance_restarts_Patroni_on_every_node_without_a_client_error()
     {
         await PatroniLab.UntilHealthyAsync(lab.Cluster);

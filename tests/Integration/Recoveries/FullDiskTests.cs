@@ -51,6 +51,7 @@ public sealed class FullDiskTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_replay_that_would_fill_the_disk_is_stopped()
     {
         await using var disk = await SmallDisk.MountAsync();

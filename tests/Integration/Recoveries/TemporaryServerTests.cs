@@ -47,6 +47,7 @@ public sealed class TemporaryServerTests(SingleBackupLab lab) : IClassFixture<Si
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task State_that_is_shared_with_other_systems_is_named_and_subscriptions_return_disabled()
     {
         await lab.WriteAsync($"CREATE SUBSCRIPTION feed CONNECTION 'host={lab.Home}' PUBLICATION feed WITH (connect = false)");

@@ -197,6 +197,7 @@ public sealed class LostWriteTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Missing_or_damaged_WAL_and_an_oversized_result_are_errors()
     {
         await using var lab = new LostWriteLab();

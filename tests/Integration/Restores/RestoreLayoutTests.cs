@@ -2,7 +2,7 @@ using PgCluster.Tests.Integration.Backups;
 
 namespace PgCluster.Tests.Integration.Restores;
 
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class RestoreLayoutTests(BackupLab lab) : IClassFixture<BackupLab>
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -7,7 +7,7 @@ namespace PgCluster.Tests.Integration.Roles;
 /// <summary>
 /// Roles in mode protection, where nobody is dropped. The other modes differ from the specification there: see <see cref="RoleLoopTests"/>.
 /// </summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class ProtectedRolesTests(FourProtectedNodesLab lab) : IClassFixture<FourProtectedNodesLab>
 {
     private static CancellationToken Token => ClusterLab.Token;

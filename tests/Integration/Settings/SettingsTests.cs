@@ -34,7 +34,7 @@ public sealed class SettingsTests(SettingsLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task Limits_go_up_and_down_and_memory_and_libraries_change_under_sixteen_writers()
     {
         await lab.WaitUntilSoundAsync();

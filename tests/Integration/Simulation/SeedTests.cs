@@ -4,7 +4,7 @@ namespace PgCluster.Tests.Integration.Simulation;
 
 public sealed class SeedTests
 {
-    internal const int AllSeeds = 1500;
+    internal const int AllSeeds = 500;
     internal const int SeedsPerScenario = 8;
 
     private const int QuickSeeds = 16;

@@ -28,7 +28,7 @@ public sealed class BystanderTests(PublishingServers servers)
     }
 
     [Theory]
-    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Logical, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog)]
     public async Task The_owner_and_a_backup_role_can_dump_at_every_stage(SwitchoverEngine engine)
     {
@@ -64,8 +64,8 @@ public sealed class BystanderTests(PublishingServers servers)
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical, "ENABLE")]
-    [InlineData(SwitchoverEngine.Changelog, "ENABLE")]
-    [InlineData(SwitchoverEngine.Changelog, "ENABLE ALWAYS")]
+    [InlineData(SwitchoverEngine.Changelog, "ENABLE", Traits = ["Run", "soak"])]
+    [InlineData(SwitchoverEngine.Changelog, "ENABLE ALWAYS", Traits = ["Run", "soak"])]
     public async Task The_statements_of_a_move_fire_no_event_trigger_of_the_application(SwitchoverEngine engine, string state)
     {
         await using var move = await Move.CreateAsync(servers, engine, Table + $"""
@@ -88,7 +88,7 @@ public sealed class BystanderTests(PublishingServers servers)
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical)]
-    [InlineData(SwitchoverEngine.Changelog)]
+    [InlineData(SwitchoverEngine.Changelog, Traits = ["Run", "soak"])]
     public async Task A_subscription_runs_only_while_its_database_is_in_charge(SwitchoverEngine engine)
     {
         const string Prices = "CREATE TABLE prices (id int PRIMARY KEY);";

@@ -21,7 +21,7 @@ public sealed class LockWaitTests(PublishingServers servers)
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical)]
-    [InlineData(SwitchoverEngine.Changelog)]
+    [InlineData(SwitchoverEngine.Changelog, Traits = ["Run", "soak"])]
     public async Task A_dump_of_the_old_database_stops_neither_the_move_nor_the_rollback(SwitchoverEngine engine)
     {
         await using var move = await Move.CreateAsync(servers, engine, Table + """
@@ -80,7 +80,7 @@ public sealed class LockWaitTests(PublishingServers servers)
     }
 
     [Theory]
-    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Logical, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog)]
     public async Task Autovacuum_does_not_block_a_run(SwitchoverEngine engine)
     {

@@ -11,7 +11,7 @@ namespace PgCluster.Tests.Integration.Switchover;
 /// <summary>
 /// Database moves by a caller whose configuration file still lists a removed node. Another server now runs at that node's address.
 /// </summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClassFixture<MoveAfterRemovalTests.Lab>
 {
     private const string Schema =
@@ -23,7 +23,7 @@ public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClas
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false, Traits = ["Run", "soak"])]
+    [InlineData(false)]
     public async Task The_poolers_point_to_the_server_at_the_address_of_a_removed_node(bool fileListsItsPooler)
     {
         var tables = Regex.Split(await File.ReadAllTextAsync(lab.Info.ConfigFile, Token), @"(?m)^(?=\[)");

@@ -16,7 +16,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical)]
-    [InlineData(SwitchoverEngine.Changelog)]
+    [InlineData(SwitchoverEngine.Changelog, Traits = ["Run", "soak"])]
     public async Task A_database_arrives_with_its_settings_statistics_and_views_and_takes_a_truncate_back(SwitchoverEngine engine)
     {
         await servers.Target.ExecuteAsync(Role);
@@ -46,7 +46,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical)]
-    [InlineData(SwitchoverEngine.Changelog)]
+    [InlineData(SwitchoverEngine.Changelog, Traits = ["Run", "soak"])]
     public async Task Defaults_that_were_set_for_applications_do_not_reach_the_run(SwitchoverEngine engine)
     {
         await using var move = await Move.CreateAsync(servers, engine, """
@@ -76,7 +76,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
 
     [Theory]
     [InlineData("session", "0")]
-    [InlineData("transaction", "1min")]
+    [InlineData("transaction", "1min", Traits = ["Run", "soak"])]
     public async Task Behind_a_pooler_only_a_session_of_its_own_is_changed(string mode, string timeout)
     {
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, "CREATE TABLE t (id int PRIMARY KEY)");
@@ -128,7 +128,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     }
 
     [Theory]
-    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Logical, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog)]
     public async Task Bytes_of_no_encoding_arrive_and_a_run_goes_on_once_a_row_has_its_parent(SwitchoverEngine engine)
     {
@@ -176,7 +176,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     }
 
     [Theory]
-    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Logical, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog)]
     public async Task Triggers_that_fire_for_replicas_fire_once_and_arrive_as_they_were(SwitchoverEngine engine)
     {
@@ -207,7 +207,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     }
 
     [Theory]
-    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Logical, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog)]
     public async Task A_table_that_an_extension_has_filled_gets_the_rows_of_the_source(SwitchoverEngine engine)
     {

@@ -12,7 +12,7 @@ public sealed class CascadeTests(TopologyLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task A_cascade_survives_planned_failovers_to_every_kind_of_node()
     {
         var (primary, other, middle, leaf) = await CascadeAsync();
@@ -74,7 +74,7 @@ public sealed class CascadeTests(TopologyLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task The_reinitialization_of_a_cascading_standby_succeeds()
     {
         var (_, _, middle, leaf) = await CascadeAsync();

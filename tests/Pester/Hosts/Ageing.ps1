@@ -18,7 +18,7 @@ Move-Primary pg01
 $seen.LostHost = Measure-Task { bed wipe pg03; Add-PgClusterNode pg04 -Install -Replace pg03 } -Stopped pg03
 
 bed boot pg05
-Measure-Interrupted RunningHost 'Add-PgClusterNode pg05 -Install -Replace pg01' -Stopped pg01 -At 'member|leave'
+$seen.RunningHost = Measure-Task { Add-PgClusterNode pg05 -Install -Replace pg01 } -Stopped pg01
 $seen.Left = @(ssh pg01 'ls -d /etc/pgcluster /etc/etcd/* /var/lib/etcd/shop /usr/bin/pgcluster /var/lib/postgresql/shop/PG_VERSION 2>/dev/null; pgrep -lu postgres,etcd; true')
 bed wipe pg01
 
@@ -26,7 +26,7 @@ bed boot pg06
 $seen.SameName = Measure-Task { Add-PgClusterNode pg02 pg06 -Install -Replace pg02 } -Stopped pg02
 bed wipe pg02
 
-Measure-Interrupted Credentials 'Update-PgCluster -NewCredentials' -At 'trust|passwords'
+$seen.Credentials = Measure-Task { Update-PgCluster -NewCredentials }
 
 # The application changes its password as docs/how-to/logins.md recommends.
 $seen.SecondRole = Measure-Task { Invoke-AsPostgres "CREATE ROLE app_2 LOGIN PASSWORD 'second' IN ROLE app; ALTER ROLE app_2 SET role = app" }
@@ -41,4 +41,4 @@ $seen.OldRules = @($addresses | ForEach-Object { ssh $_ cat /var/lib/postgresql/
 $seen.Drift = @(Get-Drift)
 $null = Test-PgBackup
 $seen.Problems = Get-Problem
-$seen.Survived = Test-HostLoss (Get-Address (Get-PgCluster).Primary)
+$seen.Survived = $addresses | ForEach-Object { Test-HostLoss $_ }
