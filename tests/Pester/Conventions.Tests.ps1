@@ -334,7 +334,7 @@ Describe 'A round through forty clusters' {
     }
 
     It 'queries a cluster while another has not responded' {
-        $option = @{ 'etcd.timeout' = '1m'; 'etcd.dial_timeout' = '1m'; 'leader.ttl' = '5m' }
+        $option = @{ 'etcd.timeout' = '1m'; 'etcd.dial_timeout' = '1m'; 'leader.ttl' = '5m'; 'agent.state_ttl' = '5m'; 'health.failover_timeout' = '5m'; 'health.observer_timeout' = '10m' }
         $silent = foreach ($name in 'pester-silent1', 'pester-silent2') {
             ($etcd = [Net.Sockets.TcpListener]::new([ipaddress]::Loopback, 0))
             $etcd.Start()
