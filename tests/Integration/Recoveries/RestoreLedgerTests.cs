@@ -21,7 +21,7 @@ public sealed class RestoreLedgerTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Run", "all")]
-    public Task A_few_restores() => RunAsync(1, rounds: 3);
+    public Task A_few_restores() => RunAsync(1, rounds: 6);
 
     [Fact]
     [Trait("Run", "soak")]
