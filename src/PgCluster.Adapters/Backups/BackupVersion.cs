@@ -1,5 +1,6 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Backups;
 
@@ -52,6 +53,6 @@ internal sealed class BackupVersion(ServerInstance server, int? major)
 
     private IEnumerable<string> LinesOf(string file, int depth) => depth > MaxIncludeDepth ? [] : DurableFile
         .ReadOrEmpty(file, server.Owner).Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-        .Where(line => !line.StartsWith('#'))
+        .Where(line => ConfLine.Parse(line) is not null)
         .SelectMany(line => NodeFiles.IncludedBy(line, file)?.SelectMany(included => LinesOf(included, depth + 1)) ?? [line]);
 }

@@ -2,6 +2,7 @@ using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
@@ -40,9 +41,9 @@ internal sealed class RecoverySettings(ServerInstance server, BackupVersion vers
         ];
         var (main, auto) = (server.MainConfigFile, server.InData(ServerSettings.FileName));
         var inherited = version.IsOwn
-            ? $"{PostgresAutoConf.Line("include", main)}\n{PostgresAutoConf.Line("include_if_exists", auto)}\n"
+            ? $"{ConfLine.Format("include", main)}\n{ConfLine.Format("include_if_exists", auto)}\n"
             : await version.ReadAcceptedSettingsAsync([main, auto], temporary, cancellationToken);
-        return inherited + string.Concat(settings.Select(setting => PostgresAutoConf.Line(setting.Name, setting.Value) + "\n"));
+        return inherited + string.Concat(settings.Select(setting => ConfLine.Format(setting.Name, setting.Value) + "\n"));
 
         async Task<long> ReadAsync(string name) =>
             ConfigurationQuery.Number(await server.Tools().ReadSettingAsync(name, server.ConfigArguments, cancellationToken));

@@ -1,5 +1,6 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Backups;
 
@@ -31,13 +32,13 @@ internal sealed record SideServerAccess(IReadOnlyDictionary<string, string> Sett
             }
         }
 
-        // A line that names a file or continues on the next line cannot be moved. Dropping it could expose a later, weaker line.
-        var text = await settings.ReadConfiguredAsync("hba_file", cancellationToken) is { } hba
-            ? DurableFile.ReadOrEmpty(hba, server.Owner)
-            : "";
-        return new(values, [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => !line.StartsWith('#'))
-            .TakeWhile(line => !line.StartsWith("include", StringComparison.Ordinal) && !line.Contains('@', StringComparison.Ordinal)
-                && !line.EndsWith('\\'))
-            .Where(line => line.StartsWith("host", StringComparison.Ordinal))]);
+        if (await settings.ReadConfiguredAsync("ident_file", cancellationToken) is { } maps && File.Exists(maps))
+        {
+            values["ident_file"] = maps;
+        }
+
+        return new(values, await settings.ReadConfiguredAsync("hba_file", cancellationToken) is { } rules
+            ? [.. HbaFile.Relocate(DurableFile.ReadOrEmpty(rules, server.Owner), Path.GetDirectoryName(rules)!)]
+            : []);
     }
 }

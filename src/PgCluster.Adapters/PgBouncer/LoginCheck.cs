@@ -67,7 +67,7 @@ internal sealed partial class LoginCheck(
         var isGenerated = File.ReadLines(pooler.TemplateFile).FirstOrDefault() == ProductionTemplate.Heading;
         var (status, usersFile) = (isGenerated ? CheckStatus.Failed : CheckStatus.Warning, running.Setting("auth_file"));
         var users = UserLine().Matches(usersFile.Length > 0 ? File.ReadAllText(usersFile) : "")
-            .ToLookup(line => HbaMatcher.Unquote(line.Groups[1].Value), line => HbaMatcher.Unquote(line.Groups[2].Value));
+            .ToLookup(line => HbaFile.Unquote(line.Groups[1].Value), line => HbaFile.Unquote(line.Groups[2].Value));
         LoginRole[] known = [.. server.Roles.Where(role => users.Contains(role.Name) || running.Setting("auth_user").Length > 0)];
         string[] stale =
             [.. known.Where(role => users[role.Name].LastOrDefault() is [_, ..] secret && Differs(secret, role)).Select(r => r.Name)];

@@ -1,12 +1,12 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>A cluster that pg_createcluster has registered on Debian or Ubuntu.</summary>
 /// <param name="ConfigDirectory">/etc/postgresql/VERSION/NAME.</param>
-internal sealed partial record DebianCluster(string ConfigDirectory)
+internal sealed record DebianCluster(string ConfigDirectory)
 {
     internal const string DropProgram = "/usr/bin/pg_dropcluster";
     internal const string DivertedDropProgram = DropProgram + ".pgcluster-original";
@@ -47,11 +47,8 @@ internal sealed partial record DebianCluster(string ConfigDirectory)
 
     /// <summary>A file that sets no data_directory belongs to the directory that has the cluster's version and name.</summary>
     private bool Owns(string data) =>
-        SecretFile.ReadLinesOrNone(ConfigFile).Select(line => Setting().Match(line)).LastOrDefault(match => match.Success) is { } setting
-            ? setting.Groups[1].Value.Replace("''", "'", StringComparison.Ordinal) is var own
-                && (Posix.IsSameFile(own, data) || RealPath.Of(own) == RealPath.Of(data))
+        SecretFile.ReadLinesOrNone(ConfigFile).Select(ConfLine.Parse).LastOrDefault(line => line?.Name == "data_directory")?.Value
+            is ['/', ..] own && !own.Contains('\0', StringComparison.Ordinal)
+            ? Posix.IsSameFile(own, data) || RealPath.Of(own) == RealPath.Of(data)
             : new[] { data.TrimEnd('/'), RealPath.Of(data) }.Any(path => path.EndsWith($"/{Version}/{Name}", StringComparison.Ordinal));
-
-    [GeneratedRegex(@"^\s*data_directory\s*=?\s*'(/(?:[^'\0]|'')*)'", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
-    private static partial Regex Setting();
 }

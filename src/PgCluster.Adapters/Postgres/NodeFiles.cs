@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
 
@@ -100,18 +101,15 @@ internal static class NodeFiles
     /// <summary>The existing files that a line of a configuration file includes, in order; null for any other kind of line.</summary>
     internal static IEnumerable<string>? IncludedBy(string line, string file)
     {
-        var words = line.TrimStart();
-        if (!words.StartsWith("include", StringComparison.OrdinalIgnoreCase)
-            || words.IndexOfAny([' ', '\t', '\'', '=']) is not (> 0 and var end))
+        if (ConfLine.Parse(line) is not { Name: "include" or "include_if_exists" or "include_dir" } directive)
         {
             return null;
         }
 
-        var value = words[end..].TrimStart(' ', '\t', '=');
-        var path = value.StartsWith('\'') ? value[1..].Split('\'')[0] : value.Split(' ', '\t', '#')[0];
-        var full = Path.GetFullPath(path, Path.GetDirectoryName(file)!);
-        var included = !words.StartsWith("include_dir", StringComparison.OrdinalIgnoreCase) ? [full]
-            : Directory.Exists(full) ? Directory.GetFiles(full, "*.conf")
+        // Like PostgreSQL, the default options skip hidden files.
+        var full = Path.GetFullPath(directive.Value, Path.GetDirectoryName(file)!);
+        var included = directive.Name != "include_dir" ? [full]
+            : Directory.Exists(full) ? Directory.GetFiles(full, "*.conf", new EnumerationOptions())
             : [];
         return included.Where(File.Exists).Order(StringComparer.Ordinal);
     }

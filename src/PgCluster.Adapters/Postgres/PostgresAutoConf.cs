@@ -1,4 +1,4 @@
-using System.Text;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
 
@@ -16,8 +16,7 @@ internal sealed class PostgresAutoConf
     /// <summary>The settings that were set or removed since the text was parsed.</summary>
     internal IReadOnlyList<string> Changed => _changed;
 
-    internal IEnumerable<string> Names =>
-        _lines.Select(line => line[..NameLength(line)].Trim().ToLowerInvariant()).Where(name => name.Length > 0).Distinct();
+    internal IEnumerable<string> Names => _lines.Select(line => ConfLine.Parse(line)?.Name).OfType<string>().Distinct();
 
     internal static PostgresAutoConf Parse(string text)
     {
@@ -34,7 +33,7 @@ internal sealed class PostgresAutoConf
     internal string? Get(string name)
     {
         var index = _lines.FindLastIndex(line => IsSetting(line, name));
-        return index < 0 ? null : ReadValue(_lines[index], NameLength(_lines[index]));
+        return index < 0 ? null : ConfLine.Parse(_lines[index])!.Value;
     }
 
     /// <summary>Sets a setting. False when it had this value already.</summary>
@@ -52,7 +51,7 @@ internal sealed class PostgresAutoConf
         }
 
         _changed.Add(name);
-        var line = Line(name, value);
+        var line = ConfLine.Format(name, value);
         var last = _lines.FindLastIndex(existing => IsSetting(existing, name));
         if (last < 0)
         {
@@ -86,7 +85,7 @@ internal sealed class PostgresAutoConf
 
         _changed.Add(name);
         RemoveOverride(name, value);
-        _lines.Add(Line(name, value));
+        _lines.Add(ConfLine.Format(name, value));
         return true;
     }
 
@@ -109,83 +108,7 @@ internal sealed class PostgresAutoConf
         return true;
     }
 
-    internal static string Line(string name, string value) =>
-        $"{name} = '{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
+    private static bool IsSetting(string line, string name, string value) => IsSetting(line, name) && ConfLine.Parse(line)!.Value == value;
 
-    private static bool IsSetting(string line, string name, string value) =>
-        IsSetting(line, name) && ReadValue(line, NameLength(line)) == value;
-
-    private static bool IsSetting(string line, string name)
-    {
-        var trimmed = line.AsSpan().TrimStart();
-        return NameLength(line) == line.Length - trimmed.Length + name.Length
-            && trimmed.StartsWith(name, StringComparison.OrdinalIgnoreCase);
-    }
-
-    /// <summary>Where the name ends, leading blanks included.</summary>
-    private static int NameLength(string line)
-    {
-        var at = line.Length - line.AsSpan().TrimStart().Length;
-        while (at < line.Length && (char.IsAsciiLetterOrDigit(line[at]) || line[at] is '_' or '.'))
-        {
-            at++;
-        }
-
-        return at;
-    }
-
-    /// <summary>
-    /// The value behind a name, as PostgreSQL's own reader takes it: the equals sign is optional, quotes double, backslashes escape.
-    /// </summary>
-    private static string ReadValue(string line, int at)
-    {
-        var rest = line.AsSpan(at).TrimStart();
-        if (rest.StartsWith("="))
-        {
-            rest = rest[1..].TrimStart();
-        }
-
-        if (!rest.StartsWith("'"))
-        {
-            var end = rest.IndexOfAny(" \t#");
-            return (end < 0 ? rest : rest[..end]).ToString();
-        }
-
-        var value = new StringBuilder();
-        for (var i = 1; i < rest.Length; i++)
-        {
-            if (rest[i] == '\'')
-            {
-                if (i + 1 == rest.Length || rest[i + 1] != '\'')
-                {
-                    break;
-                }
-
-                i++;
-            }
-            else if (rest[i] == '\\' && i + 1 < rest.Length)
-            {
-                i++;
-                var digits = 0;
-                while (digits < 3 && i + digits < rest.Length && rest[i + digits] is >= '0' and <= '7')
-                {
-                    digits++;
-                }
-
-                if (digits > 0)
-                {
-                    value.Append((char)Convert.ToInt32(rest.Slice(i, digits).ToString(), 8));
-                    i += digits - 1;
-                    continue;
-                }
-
-                value.Append(rest[i] switch { 'n' => '\n', 't' => '\t', 'r' => '\r', 'b' => '\b', 'f' => '\f', var c => c });
-                continue;
-            }
-
-            value.Append(rest[i]);
-        }
-
-        return value.ToString();
-    }
+    private static bool IsSetting(string line, string name) => name.Equals(ConfLine.Parse(line)?.Name, StringComparison.OrdinalIgnoreCase);
 }

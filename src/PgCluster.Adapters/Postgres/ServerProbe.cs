@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net.Sockets;
-using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Engine.Configuration;
@@ -36,15 +35,6 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
           (SELECT setting, sourcefile || ':' || sourceline AS place FROM pg_file_settings f WHERE lower(f.name) = s.name ORDER BY seqno DESC LIMIT 1) f ON true
         WHERE s.name IN ('recovery_target', 'recovery_target_time', 'recovery_target_xid', 'recovery_target_lsn', 'recovery_target_name')
           AND s.setting || coalesce(f.setting, '') <> ''
-        """;
-
-    // The server reads the file, with what it includes. Its rows come in the order in which they count, and a line's network may have bits
-    // beyond its mask.
-    private const string AccessSql = """
-        SELECT coalesce(json_agg(json_build_array(type, database, user_name, CASE WHEN netmask IS NULL THEN address
-          ELSE host(address::inet & netmask::inet) || '/' || masklen(inet_merge(netmask::inet | ~netmask::inet, netmask::inet)) END,
-          auth_method = 'reject', auth_method = 'trust' AND options IS NULL)), '[]')::text
-        FROM pg_hba_file_rules WHERE error IS NULL AND type <> 'local'
         """;
 
     private readonly ConcurrentDictionary<(string Node, string Host, int Port), Lazy<PostgresConnection>> _servers = new();
@@ -84,9 +74,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
                 FullPageWrites = words[4] == "on",
                 MissingRights = await AgentRights.ReadMissingAsync(Server(node), budget, cancellationToken),
                 RecoveryTargets = (await AskIfAllowedAsync(node, RecoveryTargetsSql, budget, cancellationToken))?.Split('\n') ?? [],
-                Access = await AskIfAllowedAsync(node, AccessSql, budget, cancellationToken) is { } lines
-                    ? [.. JsonElement.Parse(lines).EnumerateArray().Select(ToLine)]
-                    : null,
+                Access = await AskIfAllowedAsync(node, HbaView.Sql, budget, cancellationToken) is { } json ? HbaView.Parse(json) : null,
             };
         }
         catch (Exception e) when (IsSilence(e))
@@ -117,14 +105,6 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
             return null;
         }
     }
-
-    private static HbaLine ToLine(JsonElement row) =>
-        new(row[0].GetString()!, Texts(row[1]), Texts(row[2]), row[3].GetString()!, row[4].GetBoolean())
-        {
-            Trusts = row[5].GetBoolean(),
-        };
-
-    private static string[] Texts(JsonElement array) => [.. array.EnumerateArray().Select(e => e.GetString()!)];
 
     private static bool IsSilence(Exception e) => e is NpgsqlException or TimeoutException or SocketException or IOException;
 

@@ -41,7 +41,7 @@ internal sealed record ObservedSettings(bool WalLogHints, bool DataChecksums, Ti
     public IReadOnlyList<string> MissingRights { get; init; } = [];
 
     /// <summary>The rules of pg_hba.conf; null if the agents' SQL role may not read them.</summary>
-    public IReadOnlyList<HbaLine>? Access { get; init; }
+    public IReadOnlyList<HbaRule>? Access { get; init; }
 
     /// <summary>True when pg_rewind can work on it.</summary>
     public bool CanBeRewound => WalLogHints || DataChecksums;

@@ -28,11 +28,8 @@ internal sealed record NewServerOrder(
     ];
 
     private static string[] Tls(ClusterConfig config) => NewServerAccess.HasTls(config)
-        ? ["ssl = on", $"ssl_cert_file = {Literal(config.Tls.CertFile)}", $"ssl_key_file = {Literal(config.Tls.KeyFile)}"]
+        ? ["ssl = on", ConfLine.Format("ssl_cert_file", config.Tls.CertFile), ConfLine.Format("ssl_key_file", config.Tls.KeyFile)]
         : [];
-
-    private static string Literal(string value) =>
-        $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
 
     /// <summary>
     /// Only for mode manual: otherwise the leader writes the list. Every node gets this line; a primary ignores its own name.

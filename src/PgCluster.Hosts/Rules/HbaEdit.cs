@@ -27,13 +27,19 @@ internal static class HbaEdit
 
     private static bool Has(string text, string rule) => Lines(text).Any(line => Parse(line)?.Text == rule);
 
-    private static string[] Lines(string text) => text.ReplaceLineEndings("\n").TrimEnd('\n').Split('\n');
+    /// <summary>The lines as they are written. A continued line is one item.</summary>
+    private static string[] Lines(string text)
+    {
+        var parts = text.TrimEnd('\r', '\n').Split('\n').Select(part => part.TrimEnd('\r')).ToArray();
+        int[] starts = [.. HbaFile.Lines(string.Join('\n', parts)).Select(line => line.Number - 1), parts.Length];
+        return [.. starts.Zip(starts[1..], (start, end) => string.Join('\n', parts[start..end]))];
+    }
 
     private static HbaRule? Parse(string line)
     {
         try
         {
-            return line.Trim() is "" or ['#', ..] ? null : HbaRule.Parse(line);
+            return HbaRule.ParseFile(line) is [var rule] ? rule : null;
         }
         catch (FormatException)
         {

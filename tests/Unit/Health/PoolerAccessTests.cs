@@ -80,7 +80,6 @@ public sealed class PoolerAccessTests
 
     private static ObservedSettings With(string? lines) => new(true, true, TimeSpan.Zero)
     {
-        Access = lines?.Split("; ", StringSplitOptions.RemoveEmptyEntries).Select(l => l.Split(' '))
-            .Select(w => new HbaLine(w[0], w[1].Split(','), w[2].Split(','), w[3], w[4] == "reject")).ToArray(),
+        Access = lines?.Split("; ", StringSplitOptions.RemoveEmptyEntries).Select(HbaRule.Parse).ToArray(),
     };
 }

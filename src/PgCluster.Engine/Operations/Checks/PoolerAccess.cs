@@ -1,6 +1,6 @@
-using System.Net;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
@@ -14,7 +14,7 @@ internal static class PoolerAccess
     private const string Name = "PoolerAccess";
 
     /// <summary>The hosts whose addresses the check wants to know.</summary>
-    public static IEnumerable<string> Hosts(ClusterConfig config, IEnumerable<PoolerInfo> poolers, IEnumerable<HbaLine> lines) =>
+    public static IEnumerable<string> Hosts(ClusterConfig config, IEnumerable<PoolerInfo> poolers, IEnumerable<HbaRule> lines) =>
         poolers.Select(p => HostOf(p, config)).Concat(lines.Select(l => l.HostName).OfType<string>()).Distinct(StringComparer.Ordinal);
 
     /// <summary>Nothing where the lines of the primary, or of all standbys, are not known.</summary>
@@ -27,16 +27,17 @@ internal static class PoolerAccess
             return [];
         }
 
+        var matcher = new HbaMatcher(
+            facts.Addresses.ToDictionary(host => host.Key, IReadOnlyList<string> (host) => [.. host.Value.Select(a => a.ToString())]));
         PreflightCheck[] refusals =
         [
             .. from standby in servers[NodeRole.Standby]
                from poolers in facts.View.Poolers.GroupBy(p => HostOf(p.Pooler, facts.Config), p => p.Pooler.Name, StringComparer.Ordinal)
-               let login = Logins(primary.Lines!.Concat(standby.Lines!), facts.Addresses.GetValueOrDefault(poolers.Key, []))
-                   .FirstOrDefault(
-                       l => Admits(primary.Lines!, l, facts, inDoubt: false) && !Admits(standby.Lines!, l, facts, inDoubt: true))
+               let login = Logins(primary.Lines!.Concat(standby.Lines!), matcher.AddressesOf(poolers.Key))
+                   .FirstOrDefault(l => Admits(matcher, primary.Lines!, l) == true && Admits(matcher, standby.Lines!, l) == false)
                where login is not null
                select new PreflightCheck(Name, CheckStatus.Warning,
-                   $"pg_hba.conf on {primary.Name} accepts pooler {string.Join(", ", poolers)} from {login.From} (database "
+                   $"pg_hba.conf on {primary.Name} accepts pooler {string.Join(", ", poolers)} from {login.Address} (database "
                        + $"{login.Database}, user {login.User}), but pg_hba.conf on {standby.Name} does not: "
                        + $"clients would be disconnected after a failover to {standby.Name}",
                    $"add the line to pg_hba.conf on {standby.Name} and reload; the file is not replicated"),
@@ -52,38 +53,23 @@ internal static class PoolerAccess
     }
 
     // A pooler beside a node may listen on loopback alone.
-    private static string HostOf(PoolerInfo pooler, ClusterConfig config) =>
+    public static string HostOf(PoolerInfo pooler, ClusterConfig config) =>
         config.Nodes.FirstOrDefault(n => n.Name == pooler.Node)?.Host ?? pooler.Host;
 
-    private static IEnumerable<Login> Logins(IEnumerable<HbaLine> lines, IEnumerable<IPAddress> addresses) =>
-        from line in lines
-        from database in line.Databases
-        where database != "replication"
-        from user in line.Users
+    private static IEnumerable<SessionLogin> Logins(IEnumerable<HbaRule> rules, IEnumerable<string> addresses) =>
+        from rule in rules
+        from database in HbaFile.Items(rule.Database).Except(["replication"]).Select(HbaFile.Unquote)
+        from user in HbaFile.Items(rule.User)
         from address in addresses
-        select new Login(address, database, user);
+        select new SessionLogin(address, database, HbaFile.Unquote(user.TrimStart('+')), UsesTls: false);
 
-    /// <summary>
-    /// The first line that fits decides, with TLS or without. <paramref name="inDoubt"/> is the answer where only the server knows whether
-    /// a line fits.
-    /// </summary>
-    private static bool Admits(IReadOnlyList<HbaLine> lines, Login login, CheckupFacts facts, bool inDoubt) =>
-        Array.Exists(["hostssl", "hostnossl"], type => lines.FirstOrDefault(line =>
-            (line.Type == type || line.Type is "host" or "hostnogssenc")
-            && ((Covers(line, login.From, facts) & Names(line.Databases, login.Database) & Names(line.Users, login.User))
-                ?? (inDoubt != line.Rejects))) is { Rejects: false });
-
-    private static bool? Covers(HbaLine line, IPAddress address, CheckupFacts facts) => line switch
+    /// <summary>Null if that depends on the role's groups, or on a rule that only the server can evaluate.</summary>
+    private static bool? Admits(HbaMatcher matcher, IReadOnlyList<HbaRule> rules, SessionLogin login)
     {
-        { Address: "all" } => true,
-        { Network: { } network } => network.Contains(address),
-        _ => facts.Addresses.GetValueOrDefault(line.Address) is { Count: > 0 } named ? named.Contains(address) : null,
-    };
+        var groups = rules.SelectMany(rule => HbaFile.Items(rule.User)).Where(name => name.StartsWith('+'));
+        var asMember = WithEitherTls(login with { Roles = [login.Database!, .. groups.Select(name => HbaFile.Unquote(name[1..]))] });
+        return asMember == WithEitherTls(login) ? asMember : null;
 
-    private static bool? Names(IReadOnlyList<string> names, string name) =>
-        names.Contains("all") || names.Contains(name) ? true
-        : names.Any(n => n is ['+' or '/', ..] or "sameuser" or "samerole" or "samegroup") ? null
-        : false;
-
-    private sealed record Login(IPAddress From, string Database, string User);
+        bool? WithEitherTls(SessionLogin plain) => matcher.Admits(rules, plain) | matcher.Admits(rules, plain with { UsesTls = true });
+    }
 }

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Rules;
+
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Warns of pg_hba.conf rules that admit TCP clients without authentication.</summary>
@@ -7,7 +9,7 @@ internal static class TrustCheck
     {
         var known = facts.Settings.Where(node => node.Value.Access is not null).OrderBy(node => node.Key, StringComparer.Ordinal).ToList();
         var trusted = from node in known
-                      let addresses = string.Join(", ", node.Value.Access!.Where(line => line.Trusts).Select(l => l.Address).Distinct())
+                      let addresses = string.Join(", ", node.Value.Access!.Where(Trusts).Select(rule => rule.Address).Distinct())
                       where addresses.Length > 0
                       group node.Key by addresses into nodes
                       select new PreflightCheck("TrustOverTcp", CheckStatus.Warning,
@@ -17,4 +19,6 @@ internal static class TrustCheck
             "TrustOverTcp", CheckStatus.Passed,
             $"pg_hba.conf on {string.Join(", ", known.Select(node => node.Key))} trusts no TCP client"));
     }
+
+    private static bool Trusts(HbaRule rule) => rule is { Type: not "local", Method: "trust" };
 }

@@ -52,8 +52,8 @@ internal static class AccessChecks
     public static IEnumerable<PreflightCheck> Exemptions(HbaRule rule, IEnumerable<HbaRule> file) =>
         from generated in file.TakeWhile(r => r != rule)
         where rule is { Rejects: true, Type: not "local" } && generated is { Comment: ManagedAccess.Generated, User: not "all" }
-            && HbaRule.Split(rule.User).Select(HbaMatcher.Unquote).Contains(HbaMatcher.Unquote(generated.User))
-            && HbaRule.Split(rule.Database).Any(name => (name == "replication") == (generated.Database == "replication"))
+            && HbaFile.Items(rule.User).Select(HbaFile.Unquote).Contains(HbaFile.Unquote(generated.User))
+            && HbaFile.Items(rule.Database).Any(name => (name == "replication") == (generated.Database == "replication"))
             && HbaMatcher.Shadows(rule, rule with { Address = generated.Address }) && !HbaMatcher.Shadows(generated, rule)
         group generated.Address by generated.User into role
         select new PreflightCheck("AccessOrder", CheckStatus.Warning,

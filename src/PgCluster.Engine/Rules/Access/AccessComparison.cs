@@ -31,8 +31,8 @@ internal static class AccessComparison
                let byType = byAddress.Matching(rule => transport.Contains(rule.Type))
                from role in RolesOf(byType, address)
                let byRole = byType.Matching(rule =>
-                   HbaRule.Split(rule.User).Any(name => HbaMatcher.UserMatches(name, role) ?? HbaMatcher.Unquote(name) == role.User))
-               from database in byRole.Rules.SelectMany(rule => HbaRule.Split(rule.Database)).Select(n => DatabaseFor(n, role)).Distinct()
+                   HbaFile.Items(rule.User).Any(name => HbaMatcher.UserMatches(name, role) ?? HbaFile.Unquote(name) == role.User))
+               from database in byRole.Rules.SelectMany(rule => HbaFile.Items(rule.Database)).Select(n => DatabaseFor(n, role)).Distinct()
                let login = role with { Database = database }
                let was = Decide(byRole.Before, login)
                let now = Decide(byRole.After, login)
@@ -46,7 +46,7 @@ internal static class AccessComparison
         && !(Array.IndexOf(PasswordMethods, was.Method) is >= 0 and var rank && rank < Array.IndexOf(PasswordMethods, now.Method)));
 
     private static HbaRule? Decide(HbaRule[] rules, SessionLogin login) => Array.Find(rules, rule =>
-        HbaRule.Split(rule.Database).Any(name => HbaMatcher.DatabaseMatches(name, login) ?? HbaMatcher.Unquote(name) == login.Database));
+        HbaFile.Items(rule.Database).Any(name => HbaMatcher.DatabaseMatches(name, login) ?? HbaFile.Unquote(name) == login.Database));
 
     /// <summary>The matching rules change only at the first address of a network, and at the first one after it.</summary>
     private static IEnumerable<string?> AddressesFor(HbaRule rule, HbaMatcher matcher) => rule switch
@@ -75,10 +75,10 @@ internal static class AccessComparison
     /// <summary>Each role that the rules name, alone and as a member of each group that they name.</summary>
     private static IEnumerable<SessionLogin> RolesOf(Files files, string? address)
     {
-        string[] names = [.. files.Rules.SelectMany(rule => HbaRule.Split(rule.User)).Distinct()];
-        string[][] groups = [[], .. names.Where(name => name[0] == '+').Select(name => new[] { HbaMatcher.Unquote(name[1..]) })];
+        string[] names = [.. files.Rules.SelectMany(rule => HbaFile.Items(rule.User)).Distinct()];
+        string[][] groups = [[], .. names.Where(name => name[0] == '+').Select(name => new[] { HbaFile.Unquote(name[1..]) })];
         return from name in names
-               let user = name == "all" ? Admission.OtherRole : HbaMatcher.Unquote(name.TrimStart('+'))
+               let user = name == "all" ? Admission.OtherRole : HbaFile.Unquote(name.TrimStart('+'))
                from memberOf in groups
                select new SessionLogin(address, null, user, UsesTls: false) { Roles = [user, .. memberOf] };
     }
@@ -89,7 +89,7 @@ internal static class AccessComparison
         "replication" => null,
         "sameuser" => role.User,
         "samerole" or "samegroup" => role.Roles[^1],
-        _ => HbaMatcher.Unquote(name),
+        _ => HbaFile.Unquote(name),
     };
 
     private sealed record Files(HbaRule[] Before, HbaRule[] After)

@@ -25,7 +25,7 @@ internal sealed record Admission(HbaRule? Before, HbaRule After, IReadOnlyList<S
             + (Before is null ? ", where no rule matched" : $" instead of '{SettingSecrets.ShowRule(Before.Text)}'");
     }
 
-    private bool IsGroup(string role) => HbaRule.Split($"{After.User},{Before?.User}").Contains("+" + role);
+    private bool IsGroup(string role) => HbaFile.Items($"{After.User},{Before?.User}").Contains("+" + role);
 
     private static string Members(SessionLogin login) => "members of " + login.Roles.First(role => role != OtherRole);
 

@@ -18,15 +18,18 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
         return (found, candidates.TakeWhile(c => c.Matches is null).All(c => c.Rule.Rejects == (found?.Rejects ?? true)));
     }
 
+    public bool? Admits(IEnumerable<HbaRule> rules, SessionLogin login) =>
+        Find(rules, login) is (var rule, IsCertain: true) ? rule is { Rejects: false } : null;
+
     public IReadOnlyList<string> AddressesOf(string host) =>
         IPAddress.TryParse(host, out var address) ? [address.ToString()] : addresses.GetValueOrDefault(host, []);
 
     /// <summary>True if <paramref name="earlier"/> certainly matches every login that <paramref name="rule"/> matches.</summary>
     public static bool Shadows(HbaRule earlier, HbaRule rule) =>
         (earlier.Type == rule.Type || (earlier.Type == "host" && rule.Type != "local"))
-        && HbaRule.Split(rule.Database)
-            .All(name => HbaRule.Split(earlier.Database).Any(n => IsSameName(n, name) || (n == "all" && name != "replication")))
-        && HbaRule.Split(rule.User).All(name => HbaRule.Split(earlier.User).Any(n => IsSameName(n, name) || n == "all"))
+        && HbaFile.Items(rule.Database)
+            .All(name => HbaFile.Items(earlier.Database).Any(n => IsSameName(n, name) || (n == "all" && name != "replication")))
+        && HbaFile.Items(rule.User).All(name => HbaFile.Items(earlier.User).Any(n => IsSameName(n, name) || n == "all"))
         && (earlier.Address == rule.Address || earlier.Address == "all"
             || (Network(earlier.Address) is { } wide && Network(rule.Address) is { } narrow
                 && wide.PrefixLength <= narrow.PrefixLength && wide.Contains(narrow.BaseAddress)));
@@ -41,7 +44,8 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
         "hostssl" => login.UsesTls,
         "hostnossl" => !login.UsesTls,
         "local" => false,
-        _ => null,
+        "hostgssenc" => login.UsesGss,
+        _ => !login.UsesGss,
     };
 
     public bool? AddressMatches(string pattern, string? address) =>
@@ -63,22 +67,20 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
     public static bool? UserMatches(string name, SessionLogin login) => name switch
     {
         "all" => true,
-        ['+', .. var role] => login.Roles.Append(login.User).Contains(Unquote(role)),
+        ['+', .. var role] => login.Roles.Append(login.User).Contains(HbaFile.Unquote(role)),
         _ => NameMatches(name, login.User),
     };
 
     /// <summary>Quotes matter only for a keyword or a group.</summary>
     private static bool IsSameName(string left, string right) => left == right
-        || (Unquote(left) == Unquote(right)
-            && Unquote(left) is not ("all" or "replication" or "sameuser" or "samerole" or "samegroup" or ['+', ..]));
+        || (HbaFile.Unquote(left) == HbaFile.Unquote(right)
+            && HbaFile.Unquote(left) is not ("all" or "replication" or "sameuser" or "samerole" or "samegroup" or ['+', ..]));
 
-    private static bool? NameMatches(string pattern, string name) => Unquote(pattern) is ['/', ..] ? null : Unquote(pattern) == name;
+    private static bool? NameMatches(string pattern, string name) =>
+        HbaFile.Unquote(pattern) is ['/', ..] ? null : HbaFile.Unquote(pattern) == name;
 
     private static bool? Any(string list, Func<string, bool?> matches) =>
-        HbaRule.Split(list).Aggregate((bool?)false, (result, name) => result | matches(name));
-
-    public static string Unquote(string name) =>
-        name is ['"', .. var inner, '"'] ? inner.Replace("\"\"", "\"", StringComparison.Ordinal) : name;
+        HbaFile.Items(list).Aggregate((bool?)false, (result, name) => result | matches(name));
 
     private static IPNetwork? Network(string address) => IPNetwork.TryParse(address, out var network) ? network : null;
 }

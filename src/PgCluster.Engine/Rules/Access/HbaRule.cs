@@ -37,18 +37,18 @@ internal sealed partial record HbaRule(string Type, string Database, string User
     /// <exception cref="FormatException">The message names the line.</exception>
     public static IReadOnlyList<HbaRule> ParseFile(string text)
     {
-        var (rules, continued) = (new List<HbaRule>(), "");
-        foreach (var (index, part) in text.ReplaceLineEndings("\n").Split('\n').Index())
+        var rules = new List<HbaRule>();
+        foreach (var (number, line) in HbaFile.Lines(text).Where(line => HbaFile.Split(line.Text).Fields.Length > 0))
         {
-            var line = (continued + part).Trim();
-            continued = part.EndsWith('\\') ? continued + part[..^1] : "";
             try
             {
-                rules.AddRange(continued.Length > 0 || line is "" or ['#', ..] ? [] : [Parse(line)]);
+                // A comment in another encoding must not make the whole file unreadable.
+                var (fields, comment) = HbaFile.Split(line);
+                rules.Add(Parse(string.Join(' ', fields)) with { Comment = string.Concat(comment.Where(IsText)).TrimEnd('\\', ' ') });
             }
             catch (FormatException e)
             {
-                throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"line {index + 1}: {e.Message}"), e);
+                throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"line {number}: {e.Message}"), e);
             }
         }
 
@@ -58,20 +58,19 @@ internal sealed partial record HbaRule(string Type, string Database, string User
     /// <exception cref="FormatException">The message does not quote options, which may be secret.</exception>
     public static HbaRule Parse(string line)
     {
-        if (line.Any(c => (char.IsControl(c) && c != '\t') || c == '\uFFFD') || line.TrimEnd().EndsWith('\\'))
+        if (!line.All(IsText) || line.TrimEnd().EndsWith('\\'))
         {
             throw new FormatException("a rule must be one line of UTF-8 text");
         }
 
-        var parts = Line().Match(line);
-        if (!parts.Success)
+        var (words, comment) = HbaFile.Split(line);
+        if (words.Any(word => word.Count('"') % 2 == 1))
         {
             throw new FormatException("a double quote is not closed");
         }
 
-        var fields = new Queue<string>(
-            Field().Matches(parts.Groups[1].Value).Select(field => SpaceAfterComma().Replace(field.Value, "$1")));
-        var type = Next().ToLowerInvariant();
+        var fields = new Queue<string>(words);
+        var type = HbaFile.Unquote(Next()).ToLowerInvariant();
         if (!Types.Contains(type))
         {
             throw new FormatException(type.StartsWith("include", StringComparison.Ordinal)
@@ -81,27 +80,28 @@ internal sealed partial record HbaRule(string Type, string Database, string User
 
         var (database, user) = (Names(Next()), Names(Next()));
         var address = type == "local" ? "" : AddressOf(Next(), fields);
-        var method = Next().ToLowerInvariant();
+        var method = HbaFile.Unquote(Next()).ToLowerInvariant();
         return Methods.Contains(method)
-            ? new(type, database, user, address, string.Join(' ', [method, .. fields])) { Comment = parts.Groups[2].Value.Trim() }
+            ? new(type, database, user, address, string.Join(' ', [method, .. fields])) { Comment = comment }
             : throw new FormatException(
                 $"unknown authentication method '{method.Split('=')[0]}'; the methods are {string.Join(", ", Methods)}");
 
         string Next() => fields.TryDequeue(out var field) ? field : throw new FormatException($"the rule is incomplete; {Form}");
     }
 
-    /// <summary>The items of <see cref="Database"/> or <see cref="User"/>.</summary>
-    public static IEnumerable<string> Split(string list) => Item().Matches(list).Select(item => item.Value);
-
     public override string ToString() => Comment.Length > 0 ? $"{Text} # {Comment}" : Text;
 
-    private static string Names(string list) => Split(list).Any(name => name.StartsWith('@'))
+    private static bool IsText(char c) => c == '\t' || !(char.IsControl(c) || c == '\uFFFD');
+
+    private static string Names(string list) => HbaFile.Items(list).Any(name => name.StartsWith('@'))
         ? throw new FormatException("lists in files (@name) are not supported; write the names into the rule")
         : list;
 
     /// <summary>PostgreSQL takes a mistyped address such as 10.0.0.300 for a host name, and reports no error.</summary>
     private static string AddressOf(string text, Queue<string> following)
     {
+        // In quotes, a keyword would be a host name.
+        text = HbaFile.Unquote(text) is not ("all" or "samehost" or "samenet") and var bare ? bare : text;
         var host = text.Split('/')[0];
         if (!host.Contains(':', StringComparison.Ordinal) && !host.All(c => char.IsAsciiDigit(c) || c == '.'))
         {
@@ -136,18 +136,6 @@ internal sealed partial record HbaRule(string Type, string Database, string User
             ? ones
             : throw new FormatException($"the network mask {mask} is not contiguous");
     }
-
-    [GeneratedRegex("""^((?:"[^"]*"|[^"#])*)(?:#(.*))?$""")]
-    private static partial Regex Line();
-
-    [GeneratedRegex("""(?:"[^"]*"|,\s*|[^\s",])+""")]
-    private static partial Regex Field();
-
-    [GeneratedRegex("""("[^"]*"|,)(?:(?<=,)\s+)?""")]
-    private static partial Regex SpaceAfterComma();
-
-    [GeneratedRegex("""(?:"[^"]*"|[^",])+""")]
-    private static partial Regex Item();
 
     [GeneratedRegex(@"^[\w.-]+$")]
     private static partial Regex HostPattern();

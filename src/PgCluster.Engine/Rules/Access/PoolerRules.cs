@@ -26,7 +26,7 @@ internal sealed class PoolerRules(ServerLogins server, IReadOnlyDictionary<strin
 
     /// <summary>True for a rule with a regular expression or a host name suffix, which only the server can evaluate.</summary>
     public static bool HasPattern(HbaRule rule) => Applies(rule) && (rule.Address.StartsWith('.')
-        || HbaRule.Split($"{rule.Database},{rule.User}").Any(name => HbaMatcher.Unquote(name).StartsWith('/')));
+        || HbaFile.Items($"{rule.Database},{rule.User}").Any(name => HbaFile.Unquote(name).StartsWith('/')));
 
     /// <summary>True when the pooler must refuse the logins that the rule matches.</summary>
     public static bool Refuses(HbaRule rule) => MethodOf(rule) == Reject;
@@ -54,12 +54,12 @@ internal sealed class PoolerRules(ServerLogins server, IReadOnlyDictionary<strin
     /// </summary>
     private IEnumerable<(string Databases, string Users)> NamesOf(HbaRule rule)
     {
-        string[] users = [.. HbaRule.Split(rule.User)], databases = [.. HbaRule.Split(rule.Database)];
+        string[] users = [.. HbaFile.Items(rule.User)], databases = [.. HbaFile.Items(rule.Database)];
         var roles = server.Roles.Where(role => users.Any(name => HbaMatcher.UserMatches(name, LoginOf(role)) == true));
         return roles.GroupBy(role => databases.Contains("all") ? "all" : List(EntriesOf(role)), role => role.Name)
             .Select(same => (same.Key, List(same)));
 
-        IEnumerable<string> EntriesOf(LoginRole role) => databases.Select(HbaMatcher.Unquote).Concat(role.MemberOf).Concat(aliases.Keys)
+        IEnumerable<string> EntriesOf(LoginRole role) => databases.Select(HbaFile.Unquote).Concat(role.MemberOf).Concat(aliases.Keys)
             .Where(entry => LoginOf(role, aliases.GetValueOrDefault(entry, entry)) is var login
                 && databases.Any(name => HbaMatcher.DatabaseMatches(name, login) == true));
     }

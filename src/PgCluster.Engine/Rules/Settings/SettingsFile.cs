@@ -18,7 +18,7 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
     {
         var entries = new Dictionary<(string Scope, string Name), string>();
         var (scope, rules) = ((string?)SettingValues.AllNodes, (List<string>?)null);
-        foreach (var (index, line) in text.TrimStart('\uFEFF').ReplaceLineEndings("\n").Split('\n').Select(l => l.Trim()).Index())
+        foreach (var (number, line) in HbaFile.Lines(text.TrimStart('\uFEFF').ReplaceLineEndings("\n"), () => scope is null))
         {
             try
             {
@@ -45,7 +45,7 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
             }
             catch (FormatException e)
             {
-                throw Invalid(string.Create(CultureInfo.InvariantCulture, $"line {index + 1} of the settings file: {e.Message}"));
+                throw Invalid(string.Create(CultureInfo.InvariantCulture, $"line {number} of the settings file: {e.Message}"));
             }
         }
 
@@ -66,15 +66,12 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
         foreach (var scope in (Settings?.Entries() ?? []).GroupBy(entry => entry.Scope))
         {
             text.Append(scope.Key == SettingValues.AllNodes ? "" : $"\n[node {scope.Key}]\n")
-                .AppendJoin("", scope.Select(entry => $"{entry.Name} = '{Escape(entry.Value)}'\n"));
+                .AppendJoin("", scope.Select(entry => ConfLine.Format(entry.Name, entry.Value) + "\n"));
         }
 
         return text.Append(Rules is null ? "" : $"\n[{AccessSection}]\n").AppendJoin("", (Rules ?? []).Select(rule => rule + "\n"))
             .ToString().TrimStart('\n');
     }
-
-    private static string Escape(string value) =>
-        value.Replace(@"\", @"\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal);
 
     /// <summary>Null for the section of pg_hba.conf.</summary>
     private static string? ScopeOf(string line) => Section().Match(line) switch
@@ -91,22 +88,21 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
             throw new FormatException("the text is not UTF-8; save the file as UTF-8");
         }
 
-        if (Assignment().Match(line) is not { Success: true } match)
+        if (ConfLine.Parse(line) is not { Name: var name } setting)
         {
             throw new FormatException("expected NAME = VALUE");
         }
 
-        var (name, rest) = (match.Groups[1].Value.ToLowerInvariant(), match.Groups[2].Value);
-        return (name, rest switch
+        return (name, setting.Text switch
         {
-            ['\'', ..] => Quoted().Match(rest) is { Success: true } quoted
-                ? Escaped().Replace(quoted.Groups[1].Value, escape => escape.Value[1..])
+            ['\'', ..] => setting.IsComplete
+                ? setting.Value
                 : throw new FormatException($"the value of {name} has no closing quote, or text after it"),
             ['\u2018' or '\u2019' or '\u201C' or '\u201D', ..] =>
                 throw new FormatException($"the value of {name} is in typographic quotes; use single quotes (')"),
             _ when name.StartsWith("host", StringComparison.Ordinal) && !line.Contains('=', StringComparison.Ordinal) =>
                 throw new FormatException($"a pg_hba.conf rule belongs below a line [{AccessSection}]"),
-            _ => rest.Split('#')[0].Trim() switch
+            _ => setting.Value switch
             {
                 "" => throw new FormatException($"{name} has no value; write '' for an empty one"),
                 ['"', .. var inner, '"'] when !inner.Contains('"', StringComparison.Ordinal) => inner,
@@ -120,15 +116,6 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
 
     [GeneratedRegex(@"^\[\s*(?:node\s+(?<node>[^\s\]]+)|pg_hba(?:\.conf)?)\s*\]\s*(?:#.*)?$", RegexOptions.IgnoreCase)]
     private static partial Regex Section();
-
-    [GeneratedRegex(@"^([A-Za-z_][A-Za-z0-9_.]*)(?:\s*=\s*|\s+|$)(.*)$")]
-    private static partial Regex Assignment();
-
-    [GeneratedRegex(@"^'((?:[^'\\]|\\.|'')*)'\s*(?:#.*)?$")]
-    private static partial Regex Quoted();
-
-    [GeneratedRegex(@"''|\\['\\]")]
-    private static partial Regex Escaped();
 
     [GeneratedRegex(@"^[\w.]+\s*=")]
     private static partial Regex AppendedSetting();

@@ -52,6 +52,8 @@ internal sealed record SessionLogin(string? Address, string? Database, string Us
     /// <summary>The roles of which the user is a member.</summary>
     public IReadOnlyList<string> Roles { get; init; } = [];
 
+    public bool UsesGss { get; init; }
+
     public int Sessions { get; init; }
 }
 
