@@ -84,22 +84,30 @@ internal sealed partial class ClusterConnection
     /// says so.
     /// </summary>
     public Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken) =>
-        EvaluateAsync(_ => true, cancellationToken);
+        EvaluateAsync(_ => true, TrialScope.All, cancellationToken);
 
     /// <inheritdoc cref="CheckSelection.Apply"/>
     public async Task<IReadOnlyList<PreflightCheck>> CheckSelectedAsync(
         string[]? include, string[]? exclude, CancellationToken cancellationToken)
     {
         (include, exclude) = (include ?? [], exclude ?? []);
-        var checks = await EvaluateAsync(name => CheckSelection.Selects(name, include, exclude), cancellationToken);
+        var checks = await EvaluateAsync(name => CheckSelection.Selects(name, include, exclude), TrialScope.All, cancellationToken);
         return CheckSelection.Apply(checks, include, exclude);
     }
 
+    /// <summary>Asks every running node what an application would get from it.</summary>
+    internal async Task<ClusterView> TryServingAsync(CancellationToken cancellationToken)
+    {
+        var observer = (await _sites.NowAsync(cancellationToken)).Observer;
+        return await observer.TryServingAsync(await observer.ObserveAsync(cancellationToken), cancellationToken);
+    }
+
     /// <summary>Only the results of the selected checks are valid.</summary>
-    private async Task<IReadOnlyList<PreflightCheck>> EvaluateAsync(Func<string, bool> isSelected, CancellationToken cancellationToken)
+    private async Task<IReadOnlyList<PreflightCheck>> EvaluateAsync(
+        Func<string, bool> isSelected, TrialScope scope, CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
-        var viewing = site.Observer.ObserveForCheckupAsync(isSelected, cancellationToken);
+        var viewing = site.Observer.ObserveForCheckupAsync(isSelected, scope, cancellationToken);
         var agreeing = ReadConsensusAsync(site, cancellationToken);
         var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));
         var clocks = ReadClocksAsync(site, cancellationToken);

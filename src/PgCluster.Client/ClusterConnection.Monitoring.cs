@@ -11,7 +11,9 @@ internal sealed partial class ClusterConnection
         LoadedConfig loaded, TimeProvider time, CancellationToken cancellationToken)
     {
         await using var cluster = new ClusterConnection(loaded, time, NullLoggerFactory.Instance);
-        var checks = await cluster.CheckAsync(cancellationToken);
+
+        // Every agent repeats this, so the databases that have passed are left to the trials in the background.
+        var checks = await cluster.EvaluateAsync(_ => true, TrialScope.Unproven, cancellationToken);
         return (checks, await cluster._store.GetHealthAsync(cancellationToken));
     }
 }

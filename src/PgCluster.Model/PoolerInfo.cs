@@ -126,6 +126,9 @@ public sealed record PoolerSettings
     /// </summary>
     public double? TransactionTimeoutSeconds { get; init; }
 
+    /// <summary>client_login_timeout in seconds; 0 for no limit, and null from a controller of version 0.3.0 or earlier.</summary>
+    public double? ClientLoginTimeoutSeconds { get; init; }
+
     /// <summary>server_login_retry in seconds: the delay before a new attempt after a failed server connection.</summary>
     public double? ServerLoginRetrySeconds { get; init; }
 

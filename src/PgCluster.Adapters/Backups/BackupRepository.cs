@@ -1,6 +1,7 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
@@ -163,10 +164,11 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
         }
     }
 
-    /// <summary>Earlier versions of pgBackRest have no block incremental backups, or have known faults in them.</summary>
     private async Task<string[]> BlockOptionsAsync(int key, CancellationToken cancellationToken) => engine.HasGeneratedConfig
         && (engine.Config.Option($"repo{key}-block") ?? engine.Config.Option($"repo{key}-bundle")) is null
-        && await engine.ReadVersionAsync(cancellationToken) >= new Version(2, 52, 1) ? [$"--repo{key}-bundle", $"--repo{key}-block"] : [];
+        && !KnownDefect.BlockBackups.Affects(await engine.ReadVersionAsync(cancellationToken))
+            ? [$"--repo{key}-bundle", $"--repo{key}-block"]
+            : [];
 
     /// <summary>Only the help command shows the value that results from all sections and included files.</summary>
     private async Task<bool> IsExpiryDisabledAsync(CancellationToken cancellationToken) =>

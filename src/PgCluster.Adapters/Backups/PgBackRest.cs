@@ -47,11 +47,15 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
     internal string RestoreCommandIn(BackupLocation data)
     {
         var queue = Math.Clamp(DiskReserve.Usable(new DriveInfo(data.Work)) / 8, 1 << 20, config.Processes * (128L << 20));
+        var fetch = $"{ProcessMark}={Quote(data.Work)} {ShellCommand} --pg1-path={Quote(data.Copy)} --log-level-console=off "
+            + "--log-level-stderr=warn archive-get %f \"%p\"";
+
+        // The parallel fetch of some versions stalls at a timeline switch. The function keeps the command below PostgreSQL's 1024 bytes.
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{ProcessMark}={Quote(data.Work)} {ShellCommand} --pg1-path={Quote(data.Copy)} --archive-async --archive-timeout=900 "
-                + $"--spool-path={Quote(data.Work)} --lock-path={Quote(data.Work)} --process-max={config.Processes} "
-                + $"--archive-get-queue-max={queue} --log-level-console=off --log-level-stderr=warn archive-get %f \"%p\"");
+            $"fetch() {{ {fetch} \"$@\"; }}; fetch --archive-async --archive-timeout=30 --spool-path={Quote(data.Work)} "
+                + $"--lock-path={Quote(data.Work)} --process-max={config.Processes} --archive-get-queue-max={queue} "
+                + $"|| fetch --no-archive-async");
     }
 
     /// <summary>Also writes the configuration, and verifies that the program is installed.</summary>

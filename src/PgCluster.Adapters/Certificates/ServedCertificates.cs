@@ -26,6 +26,22 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
         () => etcd.CertFile.Length == 0 ? new() : GrpcCertificates.ForClient(new(etcd.CaFile, etcd.CertFile, etcd.KeyFile)),
         cancellationToken);
 
+    /// <summary>Why a client with these CAs rejects a server; null if it accepts the certificate, or gets none.</summary>
+    public async Task<string?> WhyUntrustedAsync(HostPort address, string caFile, bool verifiesName, CancellationToken cancellationToken)
+    {
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true,
+        };
+        policy.CustomTrustStore.ImportFromPemFile(caFile);
+        var errors = SslPolicyErrors.None;
+        await ReadAsync(
+            CertificateExpiry.Postgres, address, () => new() { CertificateChainPolicy = policy }, cancellationToken, e => errors = e);
+        return errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors) ? $"it has expired, or no CA in {caFile} has signed it"
+            : verifiesName && errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? $"it is not valid for {address.Host}"
+            : null;
+    }
+
     private static async Task<bool> StartTlsAsync(NetworkStream stream, CancellationToken cancellationToken)
     {
         var response = new byte[1];
@@ -35,7 +51,8 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
     }
 
     private async Task<CertificateExpiry?> ReadAsync(
-        string program, HostPort address, Func<SslClientAuthenticationOptions> createOptions, CancellationToken cancellationToken)
+        string program, HostPort address, Func<SslClientAuthenticationOptions> createOptions, CancellationToken cancellationToken,
+        Action<SslPolicyErrors>? validated = null)
     {
         CertificateExpiry? served = null;
         var isOpen = false;
@@ -52,8 +69,11 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
                 options.AllowTlsResume = false;
                 options.CertificateChainPolicy ??=
                     new() { TrustMode = X509ChainTrustMode.CustomRootTrust, DisableCertificateDownloads = true };
-                options.RemoteCertificateValidationCallback = (_, certificate, _, _) =>
-                    (served = certificate is X509Certificate2 leaf ? new(program, leaf.NotAfter, "") : null) is not null;
+                options.RemoteCertificateValidationCallback = (_, certificate, _, errors) =>
+                {
+                    validated?.Invoke(errors);
+                    return (served = certificate is X509Certificate2 leaf ? new(program, leaf.NotAfter, "") : null) is not null;
+                };
                 await using var secured = new SslStream(stream);
                 await secured.AuthenticateAsClientAsync(options, limit.Token);
 

@@ -2,6 +2,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
@@ -66,11 +67,6 @@ internal static class EtcdRolesCheck
         }
     }
 
-    private static string? FindBypass(Version version) => (version.Major, version.Minor, version.Build) switch
-    {
-        (3, < 4, _) or (3, 4, < 42) or (3, 5, < 28) or (3, 6, < 9) =>
-            $"etcd {version} has roles, but lets any certificate bypass them and change the cluster's records (CVE-2026-33343)",
-        (3, 4, _) or (3, 5, < 33) or (3, 6, < 14) => $"etcd {version} has roles, but may let any certificate read every key",
-        _ => null,
-    };
+    private static string? FindBypass(Version version) =>
+        KnownDefect.EtcdWriteBypass.Describe(version) ?? KnownDefect.EtcdReadBypass.Describe(version);
 }

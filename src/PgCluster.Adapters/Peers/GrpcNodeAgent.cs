@@ -30,6 +30,13 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         return [.. answer.Transactions.Select(t => PeerMessages.FromWire(name, t))];
     }
 
+    public async Task<ServingSurvey> TryServingAsync(TrialScope scope, CancellationToken cancellationToken)
+    {
+        var answer = await agent.TryServingAsync(new() { Scope = scope.ToString() }, cancellationToken: cancellationToken);
+        return EngineJson.Read(answer.SurveyJson, EngineJson.Default.ServingSurvey)
+            ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", name);
+    }
+
     public async Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken)
     {
         var answer = await agent.GetUnloggedTablesAsync(new(), cancellationToken: cancellationToken);

@@ -115,6 +115,7 @@ internal static class ConsoleRows
         {
             QueryWaitTimeoutSeconds = Number("query_wait_timeout"),
             QueryTimeoutSeconds = Number("query_timeout"),
+            ClientLoginTimeoutSeconds = Number("client_login_timeout"),
             TransactionTimeoutSeconds = Number("transaction_timeout"),
             ServerLoginRetrySeconds = Number("server_login_retry"),
             TcpUserTimeoutMilliseconds = Number("tcp_user_timeout"),

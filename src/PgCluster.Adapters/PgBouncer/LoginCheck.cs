@@ -1,4 +1,6 @@
+using System.Security.Cryptography;
 using System.Text.RegularExpressions;
+using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Ports;
@@ -18,8 +20,49 @@ internal sealed partial class LoginCheck(
 
     private const string Follow = "or let the pooler follow the server (docs/how-to/logins.md)";
 
-    /// <summary>An administrator's pooler has no result if the agents lack the privileges for the comparison.</summary>
     public async Task<PreflightCheck[]> RunAsync(ISettingsAgent primary, CancellationToken cancellationToken)
+    {
+        var (finding, comparing) = (FindRefusalsAsync(cancellationToken), CompareAsync(primary, cancellationToken));
+        await Task.WhenAll(finding, comparing);
+        var refusals = await finding;
+        return [.. refusals, .. (await comparing).Where(check => refusals.Length == 0 || check.Status != CheckStatus.Passed)];
+    }
+
+    /// <summary>The causes for which the pooler fails a client that has the right password.</summary>
+    private async Task<PreflightCheck[]> FindRefusalsAsync(CancellationToken cancellationToken)
+    {
+        var running = await console.ShowConfigAsync(cancellationToken);
+        var disabled = (await console.ShowDatabasesAsync(cancellationToken)).Where(database => database.Disabled);
+        var defect = template.ReadEntries().FollowsLogins(pooler) && Version.TryParse(running.Version, out var version)
+            ? KnownDefect.PoolerScramKeys.Describe(version)
+            : null;
+        return
+        [
+            .. disabled.Select(one => Result(CheckStatus.Failed, $"refuses the clients of {one.Name}", "run ENABLE on its admin console")),
+            .. defect is null ? [] : new[] { Result(CheckStatus.Failed, $"is affected by a defect: {defect}", "install another version") },
+            .. (await Task.WhenAll(config.Nodes.Select(node => VerifyAsync(node, running, cancellationToken)))).OfType<PreflightCheck>(),
+        ];
+    }
+
+    private async Task<PreflightCheck?> VerifyAsync(NodeConfig node, PoolerSetup running, CancellationToken cancellationToken)
+    {
+        var (mode, authorities) = (running.Setting("server_tls_sslmode"), running.Setting("server_tls_ca_file"));
+        try
+        {
+            return mode is "verify-ca" or "verify-full" && authorities.StartsWith('/')
+                && await new ServedCertificates(config.Postgres.ConnectTimeout, time)
+                    .WhyUntrustedAsync(new(node.Host, node.Port), authorities, mode == "verify-full", cancellationToken) is { } why
+                ? Result(CheckStatus.Failed, $"rejects the certificate of {node.Name}: {why}", "correct ssl_cert_file on that node")
+                : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
+        {
+            return Unknown(pooler.Name, e.Message);
+        }
+    }
+
+    /// <summary>An administrator's pooler has no result if the agents lack the privileges for the comparison.</summary>
+    private async Task<PreflightCheck[]> CompareAsync(ISettingsAgent primary, CancellationToken cancellationToken)
     {
         var (entries, began) = (template.ReadEntries(), time.GetTimestamp());
         var follows = entries.FollowsLogins(pooler);

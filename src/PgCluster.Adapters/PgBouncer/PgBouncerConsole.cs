@@ -57,6 +57,10 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         },
         cancellationToken);
 
+    /// <summary>Closes each server connection when it is released, and forgets the parameters that the servers have announced.</summary>
+    public Task ReconnectAsync(CancellationToken cancellationToken) =>
+        QueryAndReadAsync("RECONNECT", static (result, _) => result, cancellationToken);
+
     public async Task<IReadOnlyList<PoolerDatabase>> ShowDatabasesAsync(CancellationToken cancellationToken) =>
         await QueryAndReadAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
 

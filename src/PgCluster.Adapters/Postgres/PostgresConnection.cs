@@ -25,9 +25,10 @@ internal sealed class PostgresConnection : IAsyncDisposable
     private readonly ConcurrentDictionary<(string Host, string Database), Lazy<NpgsqlDataSource>> _pools = new();
 
     /// <param name="database">Chooses the database; null for that of <paramref name="options"/>.</param>
+    /// <param name="startupOptions">Null for those of an <see cref="OwnSession"/>.</param>
     internal PostgresConnection(
         LocalPostgresOptions options, TimeProvider time, ILogger logger, string applicationName = ApplicationName, string? passFile = null,
-        Func<bool>? isGone = null, bool isElsewhere = false, MaintenanceDatabase? database = null)
+        Func<bool>? isGone = null, bool isElsewhere = false, MaintenanceDatabase? database = null, string? startupOptions = null)
     {
         (_options, _database, _passFile) = (options, database, passFile ?? options.PassFile);
         _isGone = isGone;
@@ -39,8 +40,9 @@ internal sealed class PostgresConnection : IAsyncDisposable
             Port = options.Port,
             Username = options.User,
             ApplicationName = applicationName,
-            Options = OwnSession.Options,
+            Options = startupOptions ?? OwnSession.Options,
             Timeout = seconds,
+            IncludeErrorDetail = startupOptions is not null,
 
             // Statements are bounded by their tokens; a checkpoint may take longer than a look.
             CommandTimeout = 0,

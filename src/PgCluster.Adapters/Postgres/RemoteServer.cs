@@ -53,6 +53,9 @@ internal sealed class RemoteServer : IRemoteServer
         Task<string?> AskAsync(string sql) => _db.AskIfAllowedAsync(sql, cancellationToken);
     }
 
+    public Task<ServingSurvey> TryServingAsync(TrialScope scope, CancellationToken cancellationToken) =>
+        new ServingTrial(_server, _db.Connection).RunAsync(scope, [], cancellationToken);
+
     public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
         UnloggedTableSearch.RunAsync(_server, _db, cancellationToken);
 

@@ -8,6 +8,11 @@ internal sealed class ServerInspection(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings,
     UpstreamConfig upstreamConfig) : IServerInspection
 {
+    private readonly ServingTrial _serving = new(server, db.Connection);
+
+    public Task<ServingSurvey> TryServingAsync(TrialScope scope, string[] hosts, CancellationToken cancellationToken) =>
+        _serving.RunAsync(scope, hosts, cancellationToken);
+
     public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
         UnloggedTableSearch.RunAsync(server, db, cancellationToken);
 

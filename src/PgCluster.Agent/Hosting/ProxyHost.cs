@@ -82,9 +82,7 @@ internal static partial class ProxyHost
         {
             Changed = report.Wake,
         };
-        var stream = new PrimaryKeyStream(
-            store, [config.Etcd.PrimaryKey, StoreKeys.Redirect], config.Proxy.PollInterval, config.Proxy.GetTimeout,
-            time, logs.CreateLogger<PrimaryKeyStream>());
+        var stream = Track([config.Etcd.PrimaryKey, StoreKeys.Redirect]);
         string? silence = null;
         if (kept is [var own] && sites.Last.Agentless is not null)
         {
@@ -132,7 +130,8 @@ internal static partial class ProxyHost
                 readers.AddTo(stream.ReadAllAsync(stop.Token).AsWantedTargets(config.Etcd.PrimaryKey, CancellationToken.None), stop.Token),
                 stop.Token),
             watch.RunAsync(stop.Token),
-            new LoopRunner(time, error => LogLoopFailed(log, error)).RunAsync([("logins", logins.RunAsync)], stop.Token),
+            new LoopRunner(time, error => LogLoopFailed(log, error))
+                .RunAsync([("logins", logins.RunAsync), ("server version", WatchVersionAsync)], stop.Token),
             sites.TrackAsync(warning => LogManagerSilent(log, silence = warning), stop.Token),
             report.RunAsync(
                 () => Describe(pooler.Name, follower.State, watch.Mistake ?? follower.State.Complaint, logins.Revision),
@@ -148,6 +147,12 @@ internal static partial class ProxyHost
             await stop.CancelAsync();
             await Task.WhenAll(work).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+
+        PrimaryKeyStream Track(IReadOnlyList<string> keys) =>
+            new(store, keys, config.Proxy.PollInterval, config.Proxy.GetTimeout, time, logs.CreateLogger<PrimaryKeyStream>());
+
+        Task WatchVersionAsync(CancellationToken token) =>
+            ServerVersionWatch.RunAsync(Track(ServerVersionWatch.Keys).ReadAllAsync(token), console.ReconnectAsync, time, token);
     }
 
     /// <summary>The nodes, if the template has read-only entries. It also loads the list of nodes if the file has none.</summary>

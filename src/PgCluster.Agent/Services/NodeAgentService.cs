@@ -49,6 +49,13 @@ internal sealed class NodeAgentService(
         return new() { Tables = { found.Names }, UnreadDatabases = { found.Unread } };
     }
 
+    public override async Task<TryServingResponse> TryServing(TryServingRequest request, ServerCallContext context)
+    {
+        var scope = Enum.TryParse<TrialScope>(request.Scope, out var known) ? known : TrialScope.All;
+        var survey = await node.TryServingAsync(scope, context.CancellationToken);
+        return new() { SurveyJson = JsonSerializer.Serialize(survey, EngineJson.Default.ServingSurvey) };
+    }
+
     public override async Task<InspectServerResponse> InspectServer(InspectServerRequest request, ServerCallContext context)
     {
         var inspection = await node.InspectServerAsync(request.Upstreams, context.CancellationToken) with { Agent = inspect?.Invoke() };

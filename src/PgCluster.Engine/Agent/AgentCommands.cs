@@ -25,6 +25,9 @@ internal abstract class AgentCommands : ICommonNodeAgent
     public abstract Task<RejoinOutcome> RejoinAsync(
         OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
 
+    public Task<ServingSurvey> TryServingAsync(TrialScope scope, CancellationToken cancellationToken) =>
+        _node.Serving.TryAsync(_node, scope, cancellationToken);
+
     public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
         _node.Server.Inspection.GetUnloggedTablesAsync(cancellationToken);
 

@@ -141,6 +141,8 @@ internal abstract class AgentContext(
 
     public void Dispose() => _gate.Dispose();
 
+    internal virtual ServingWatch Serving => field ??= new();
+
     private static string PlaceOf(string machine, NodeConfig node) => $"{machine}:{node.DataDirectory}";
 
     private sealed class Entered(SemaphoreSlim gate) : IDisposable

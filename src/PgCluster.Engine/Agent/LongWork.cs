@@ -24,6 +24,8 @@ internal sealed class LongWork : IAsyncDisposable
 
     public NodeRecovery Recovery { get; }
 
+    public ServingWatch Serving { get; } = new();
+
     /// <summary>The queue of history entries, to which a job of an earlier supervisor may still add one.</summary>
     public NodeHistory History => field ??= new(Node.Self.Name, Node.Config.Name, Node.Store, Node.Time);
 

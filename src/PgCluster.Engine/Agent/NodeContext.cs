@@ -138,6 +138,8 @@ internal sealed class NodeContext : AgentContext
 
     public bool OnlyReadsRepository => StanzaRule.IsOnlyRead(Config, Restore);
 
+    internal override ServingWatch Serving => Work.Serving;
+
     /// <summary>The last restore of the cluster, as last read; null when there was none.</summary>
     public RestoreRecord? Restore { get; private set; }
 
@@ -284,6 +286,7 @@ internal sealed class NodeContext : AgentContext
         MembersRevision = _membership.Revision,
         RecordsAreOutdated = Records.IsOutdated ? true : null,
         CannotLead = Guard.Obstacle ?? _writes.Fault ?? status.SessionFault,
+        ServingFaults = Serving.Faults,
         LastFailure = Rejoin.LastFailure,
         FailureRemedy = Upgrade?.KeepsOldVersionOn(Self.Name) == true ? RollbackNodeRemedy : Rejoin.Remedy,
         ReplaySeconds = _replay.SecondsLeft(status),

@@ -139,6 +139,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 ("backend crashes", WatchBackendsAsync), ("settings", _settings.RunAsync), ("postmaster exit", WatchProcessAsync),
                 ("pooler connections", _node.Contacts.RunAsync), ("roles", _roles.RunAsync),
                 ("major upgrade", new UpgradeLoop(_node).RunAsync),
+                ("application trial", stop => _node.Serving.RunAsync(_node, () => _situation.State?.Leader?.Node, stop)),
                 ("WAL archive", stop => new ArchiveLoop(_node).RunAsync(stop)),
                 ("backups", stop => new BackupLoop(_node, _node.Work.Recovery).RunAsync(stop)),
             ],

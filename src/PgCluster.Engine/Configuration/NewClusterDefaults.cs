@@ -106,12 +106,19 @@ internal static class NewClusterDefaults
         "tcp_keepintvl = 1",
         "tcp_keepcnt = 3",
         "; Must be longer than any pause (failover.pause_expiry).",
-        Invariant($"query_wait_timeout = {Math.Max(120, 2 * (long)Math.Ceiling(config.Failover.PauseExpiry.TotalSeconds))}"),
+        Invariant($"query_wait_timeout = {LongestWait(config)}"),
+        LoginTimeout(config),
         "",
         "log_connections = 0",
         "log_disconnections = 0",
         "log_stats = 0",
     ];
+
+    /// <summary>During a pause, the client of a pool that has had no server connection waits in its login.</summary>
+    public static string LoginTimeout(ClusterConfig config) => Invariant($"client_login_timeout = {LongestWait(config)}");
+
+    private static long LongestWait(ClusterConfig config) =>
+        Math.Max(120, 2 * (long)Math.Ceiling(config.Failover.PauseExpiry.TotalSeconds));
 
     private static long KeepaliveIdle(ClusterConfig config) => Math.Max(1, (long)config.Leader.Ttl.TotalSeconds / 2);
 }

@@ -12,10 +12,34 @@ namespace PgCluster.Engine.Operations;
 internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
     /// <summary>Inspects every node and tests its replication connection to every other, as far as the selected checks need it.</summary>
-    public async Task<ClusterView> ForCheckupAsync(ClusterView view, Func<string, bool> isSelected, CancellationToken cancellationToken) =>
-        InspectionChecks.Names.Any(isSelected)
+    public async Task<ClusterView> ForCheckupAsync(
+        ClusterView view, Func<string, bool> isSelected, TrialScope scope, CancellationToken cancellationToken)
+    {
+        view = ServingChecks.Names.Any(isSelected)
+            ? await TryServingAsync(view, isSelected(ServingChecks.Databases) ? scope : TrialScope.None, cancellationToken)
+            : view;
+        return InspectionChecks.Names.Any(isSelected)
             ? await InspectAsync(view, _ => isSelected(InspectionChecks.Connection), cancellationToken)
             : view;
+    }
+
+    /// <summary>Asks every running node what an application would get from it.</summary>
+    public async Task<ClusterView> TryServingAsync(ClusterView view, TrialScope scope, CancellationToken cancellationToken)
+    {
+        view = view with { Nodes = await Task.WhenAll(view.Nodes.Select(TryNodeAsync)) };
+        return view with
+        {
+            Nodes = [.. view.Nodes.Select(n => n with { ServingFaults = ServingChecks.FaultsOf(view, n).Count(f => f.IsCertain) })],
+        };
+
+        async Task<NodeObservation> TryNodeAsync(NodeObservation node)
+        {
+            var (survey, error) = node.AcceptsConnections
+                ? await AskAsync(node, (agent, ct) => agent.TryServingAsync(scope, ct), ServingSurvey.Timeout, cancellationToken)
+                : default;
+            return node with { Serving = survey, ServingError = error };
+        }
+    }
 
     /// <summary>
     /// Inspects every node, tests its replication connection to the target, and reads the primary's open transactions and unlogged tables.

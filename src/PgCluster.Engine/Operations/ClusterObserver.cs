@@ -127,16 +127,25 @@ internal sealed class ClusterObserver(ClusterScope cluster)
         await InspectForFailoverAsync(await ObserveAsync(cancellationToken), request, cancellationToken);
 
     /// <summary>Adds the expensive facts that a failover plan needs to an existing view.</summary>
-    public Task<ClusterView> InspectForFailoverAsync(ClusterView view, FailoverRequest request, CancellationToken cancellationToken) =>
-        _inspector.ForFailoverAsync(view, cluster.Manager.AssessFailover(view, request, _config.Failover).To, cancellationToken);
+    public async Task<ClusterView> InspectForFailoverAsync(ClusterView view, FailoverRequest request, CancellationToken cancellationToken)
+    {
+        view = view.Primary is null ? view : await TryServingAsync(view, cancellationToken);
+        var target = cluster.Manager.AssessFailover(view, request, _config.Failover).To;
+        return await _inspector.ForFailoverAsync(view, target, cancellationToken);
+    }
+
+    /// <inheritdoc cref="ClusterInspector.TryServingAsync"/>
+    public Task<ClusterView> TryServingAsync(ClusterView view, CancellationToken cancellationToken) =>
+        _inspector.TryServingAsync(view, TrialScope.All, cancellationToken);
 
     /// <summary>Observes the cluster, including the expensive facts that a restart plan needs.</summary>
     public async Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) =>
         await _inspector.ForRestartAsync(await ObserveAsync(cancellationToken), cancellationToken);
 
     /// <summary>Observes the cluster, including the expensive facts that Test-PgCluster needs.</summary>
-    public async Task<ClusterView> ObserveForCheckupAsync(Func<string, bool> isSelected, CancellationToken cancellationToken) =>
-        await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken), isSelected, cancellationToken);
+    public async Task<ClusterView> ObserveForCheckupAsync(
+        Func<string, bool> isSelected, TrialScope scope, CancellationToken cancellationToken) =>
+        await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken), isSelected, scope, cancellationToken);
 
     /// <summary>
     /// Finds the standbys that are ahead of the primary. The reports were taken at different times, so the primary is queried again.

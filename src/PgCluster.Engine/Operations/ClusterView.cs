@@ -126,6 +126,15 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>Why <see cref="Inspection"/> is missing.</summary>
     public string? InspectionError { get; init; }
 
+    /// <summary>What an application would get from the node; null unless it was tried.</summary>
+    public ServingSurvey? Serving { get; init; }
+
+    /// <summary>Why <see cref="Serving"/> is missing.</summary>
+    public string? ServingError { get; init; }
+
+    /// <summary>The number of certain faults that follow from <see cref="Serving"/>.</summary>
+    public int ServingFaults { get; init; }
+
     /// <summary>
     /// True when the node runs the pgsql-cluster-manager agent. Its state then comes from Pacemaker, through another node's agent.
     /// </summary>

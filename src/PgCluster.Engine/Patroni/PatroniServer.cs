@@ -28,6 +28,9 @@ internal sealed class PatroniServer(NodeConfig node, IRemoteServer server, Patro
         };
     }
 
+    public Task<ServingSurvey> TryServingAsync(TrialScope scope, CancellationToken cancellationToken) =>
+        server.TryServingAsync(scope, cancellationToken);
+
     public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
         server.GetUnloggedTablesAsync(cancellationToken);
 

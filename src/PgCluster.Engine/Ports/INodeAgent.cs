@@ -27,6 +27,9 @@ internal interface ICommonNodeAgent
     /// <summary>Probes the server, and returns the node's report.</summary>
     Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken);
 
+    /// <summary>See <see cref="IServerInspection.TryServingAsync"/>. An agent adds the logins that it remembers.</summary>
+    Task<ServingSurvey> TryServingAsync(TrialScope scope, CancellationToken cancellationToken);
+
     /// <summary>The tables that a failover would empty: see <see cref="IServerInspection.GetUnloggedTablesAsync"/>.</summary>
     Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken);
 

@@ -10,6 +10,9 @@ internal interface IRemoteServer : IAsyncDisposable
     /// <summary>The status of the running server, without the facts that only its host has.</summary>
     Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken);
 
+    /// <summary>See <see cref="IServerInspection.TryServingAsync"/>.</summary>
+    Task<ServingSurvey> TryServingAsync(TrialScope scope, CancellationToken cancellationToken);
+
     /// <inheritdoc cref="IServerInspection.GetUnloggedTablesAsync"/>
     Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken);
 

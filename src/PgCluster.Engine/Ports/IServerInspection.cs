@@ -5,6 +5,10 @@ namespace PgCluster.Engine.Ports;
 /// <summary>Facts about the local server that are too expensive for the regular probe.</summary>
 internal interface IServerInspection
 {
+    /// <summary>Uses the databases as an application would, and reads the logins of the connected sessions.</summary>
+    /// <param name="hosts">The hosts to resolve, in addition to those in pg_hba.conf.</param>
+    Task<ServingSurvey> TryServingAsync(TrialScope scope, string[] hosts, CancellationToken cancellationToken);
+
     /// <summary>Searches every database for unlogged tables.</summary>
     Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken);
 

@@ -15,6 +15,7 @@ namespace PgCluster.Engine.State;
     Converters = [typeof(LsnJsonConverter), typeof(UnknownValues)])]
 [JsonSerializable(typeof(NodeReport))]
 [JsonSerializable(typeof(NodeInspection))]
+[JsonSerializable(typeof(ServingSurvey))]
 [JsonSerializable(typeof(ServerActivity[]))]
 [JsonSerializable(typeof(ClusterEvent))]
 [JsonSerializable(typeof(PoolerInfo))]

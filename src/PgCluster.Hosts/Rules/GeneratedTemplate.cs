@@ -21,6 +21,6 @@ internal static class GeneratedTemplate
     private static HashSet<string> Comparable(string text, ClusterConfig config) =>
     [
         .. Settings(text.Replace(NewClusterDefaults.ConnectQuery(config), "", StringComparison.Ordinal))
-            .Where(line => line != ProductionTemplate.ClientCa(config)),
+            .Where(line => line != ProductionTemplate.ClientCa(config) && line != NewClusterDefaults.LoginTimeout(config)),
     ];
 }

@@ -61,6 +61,9 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
         public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => inner.VoteAsync(cancellationToken);
 
+        public Task<ServingSurvey> TryServingAsync(TrialScope scope, CancellationToken cancellationToken) =>
+            inner.TryServingAsync(scope, cancellationToken);
+
         public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
             inner.GetUnloggedTablesAsync(cancellationToken);
 

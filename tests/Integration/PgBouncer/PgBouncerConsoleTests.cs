@@ -69,7 +69,10 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
                 ClientTlsMode = "disable",
                 ServerTlsMode = "allow",
             },
-            (await console.LookAsync(Token)).Counts.Settings! with { TransactionTimeoutSeconds = null, MaxPreparedStatements = null });
+            (await console.LookAsync(Token)).Counts.Settings! with
+            {
+                TransactionTimeoutSeconds = null, MaxPreparedStatements = null, ClientLoginTimeoutSeconds = null,
+            });
     }
 
     [Fact]

@@ -11,6 +11,9 @@ namespace PgCluster.Tests.Simulation.Postgres;
 /// </summary>
 internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplicationSlots, IServerInspection, IWalArchive
 {
+    public static readonly ServingSurvey NoApplications = new(
+        [], false, new(new Dictionary<string, RoleFacts>(), new Dictionary<string, DatabaseAccess>(), false, 1), [], DatabaseNeeds.None);
+
     public async Task CheckpointAsync(CancellationToken cancellationToken)
     {
         var postmaster = await access.ConnectAsync(cancellationToken);
@@ -39,6 +42,9 @@ internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplic
 
     public Task<long?> PrewarmAsync(UpstreamAddress source, CancellationToken cancellationToken) =>
         AnswerAsync<long?>(null, cancellationToken);
+
+    public Task<ServingSurvey> TryServingAsync(TrialScope scope, string[] hosts, CancellationToken cancellationToken) =>
+        Task.FromResult(NoApplications);
 
     public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
         AnswerAsync(new UnloggedTables([], []), cancellationToken);

@@ -1,5 +1,3 @@
-using System.Net;
-using System.Net.NetworkInformation;
 using System.Security.Cryptography;
 using System.Text.Json;
 using Npgsql;
@@ -63,13 +61,6 @@ internal sealed class LoginReader(ServerInstance server, ServerSql db)
         }
     }
 
-    private static string[] Sorted(IEnumerable<(IPAddress Address, int? Prefix)> networks) =>
-    [
-        .. networks.Select(network => (Bytes: network.Address.GetAddressBytes(), network.Prefix))
-            .Select(network => new IPNetwork(new(network.Bytes), network.Prefix ?? (network.Bytes.Length * 8)).ToString())
-            .Distinct().Order(StringComparer.Ordinal),
-    ];
-
     /// <summary>The server shows only the file, not the rules in its memory. An edit counts once a reload has accepted it.</summary>
     private async Task<LoadedRules> ReadRulesAsync(string file, DateTimeOffset reloadedAt, CancellationToken cancellationToken)
     {
@@ -94,14 +85,8 @@ internal sealed class LoginReader(ServerInstance server, ServerSql db)
         var hosts = await HostAddresses.FindAsync(
             rules.Select(rule => rule.HostName).OfType<string>().Distinct(), server.Options.ConnectTimeout, server.Time, cancellationToken);
         var networks = hosts.ToDictionary(host => host.Key, host => host.Value.Count > 0
-            ? Sorted(host.Value.Select(address => (address, (int?)null)))
-            : known?.Networks.GetValueOrDefault(host.Key) ?? []);
-        foreach (var keyword in rules.Select(rule => rule.Address).Intersect(["samehost", "samenet"]))
-        {
-            networks[keyword] = Sorted(NetworkInterface.GetAllNetworkInterfaces().SelectMany(i => i.GetIPProperties().UnicastAddresses)
-                .Select(own => (own.Address, keyword == "samenet" ? own.PrefixLength : (int?)null)));
-        }
-
+            ? HbaNetworks.Sorted(host.Value.Select(address => (address, (int?)null)))
+            : known?.Networks.GetValueOrDefault(host.Key) ?? []).Concat(HbaNetworks.OfKeywords(rules)).ToDictionary();
         return new(text, [.. rules.Select(rule => SettingSecrets.ShowRule(rule.Text))], networks, server.Time.GetTimestamp());
     }
 

@@ -64,16 +64,8 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
     /// <summary>An <see cref="OwnSession"/> overrides settings that can refuse every other session.</summary>
     private async Task LogInAsApplicationAsync(CancellationToken cancellationToken)
     {
-        var login = _temporary.LoginTo("postgres");
-        await using var source = new NpgsqlSlimDataSourceBuilder
-        {
-            ConnectionStringBuilder =
-            {
-                Host = login.Host, Port = login.Port, Username = login.User, Database = login.Database, Pooling = false,
-                Timeout = (int)Lifetime.TotalSeconds, SslMode = SslMode.Disable, GssEncryptionMode = GssEncryptionMode.Disable,
-            },
-        }.ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
-        await using var session = await source.OpenConnectionAsync(cancellationToken);
+        await using var sql = new PostgresConnection(_temporary.LoginTo("postgres"), server.Time, server.Logger, startupOptions: "");
+        await using var session = await sql.OpenAsync(cancellationToken);
     }
 
     private TrialServerException Failure(string log) => new(ConfigurationCheck.Summarize(log)

@@ -27,6 +27,9 @@ internal sealed class ElectionBallot(ClusterState state)
     /// </summary>
     public string? Holder { get; init; }
 
+    /// <inheritdoc cref="ElectionSituation.IsOverdue"/>
+    public bool IsOverdue { get; init; }
+
     /// <summary>The verdict; null before <see cref="VoteAsync"/>.</summary>
     public ElectionVerdict? Verdict { get; private set; }
 
@@ -120,6 +123,7 @@ internal sealed class ElectionBallot(ClusterState state)
             [.. config.Nodes.Select(Participant)], last, state.Synchronous, config.Failover.DataLossLimit)
         {
             Mode = config.Synchronous.Mode,
+            IsOverdue = IsOverdue,
             RecordsAreOutdated = RecordsAreOutdated || config.Nodes.Any(n => answerOf(n).Report?.RecordsAreOutdated == true),
         });
 
@@ -133,6 +137,7 @@ internal sealed class ElectionBallot(ClusterState state)
             return new(node.Name, node.FailureDomain, node.Weight, report?.Postgres, silence, barred, isHealthy(node.Name))
             {
                 ReplaySeconds = report?.ReplaySeconds,
+                ServingFaults = report?.ServingFaults,
             };
         }
     }

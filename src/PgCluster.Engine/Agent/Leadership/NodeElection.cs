@@ -25,7 +25,7 @@ internal sealed class NodeElection(NodeContext node, NodeVoter voter)
         var hasLeader = state.Leader is { } leader && !node.Silence.IsKilled(leader, state);
         return hasLeader || state.IsSuspended || state.LastLeader?.MayBeReplacedBy(node.Self.Name) != true
             ? null
-            : new ElectionBallot(state) { Holder = node.Self.Name, RecordsAreOutdated = node.Records.IsOutdated };
+            : new(state) { Holder = node.Self.Name, RecordsAreOutdated = node.Records.IsOutdated, IsOverdue = node.ElectionIsOverdue };
     }
 
     /// <summary>Collects the votes. Returns true if this node has won and has all the WAL that it needs.</summary>

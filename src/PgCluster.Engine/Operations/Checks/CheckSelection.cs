@@ -9,7 +9,7 @@ internal static class CheckSelection
     [
         "AgentLoops", "AgentOfOurs", "ArchiveGap", "NameResolution", "NewSessions", "NodeAddress", "NodeInService", "PendingRestart",
         "PoolerActive", "PoolerSettings", "ServerSettings", "SideServer", "StoreEndpoint", "StoreSpace", "UndeclaredSlots",
-        "PurgeKeepsData", "UpgradeCompleted", "UpgradeStatistics",
+        "PoolerAnswers", "PurgeKeepsData", "UpgradeCompleted", "UpgradeStatistics",
     ];
 
     // Unless these pass, the absence of a problem proves nothing.

@@ -48,6 +48,7 @@ internal static class Checkup
         .. facts.View.Manager.Check(facts),
         .. AccessCheckup.Run(facts.Config, facts.OpenFiles),
         .. Servers(facts),
+        .. ServingChecks.Run(facts.View),
         .. TrustCheck.Run(facts),
         .. InspectionChecks.Run(facts.View),
         .. SettingsChecks.Checkup(facts.View),
@@ -62,6 +63,7 @@ internal static class Checkup
         .. DurabilityCheckup.Run(facts.View),
         DataLossBound.Check(facts.View, facts.Config),
         .. Servers(facts),
+        .. ServingChecks.Run(facts.View),
         .. TrustCheck.Run(facts),
         .. InspectionChecks.Configuration(facts.View.Nodes),
         .. VersionChecks.Run(facts.View),
@@ -360,15 +362,13 @@ internal static class Checkup
     {
         var hasAgents = facts.View.Manager.Has(ManagerCapability.Agents);
         var answering = facts.View.Nodes.Where(n => n.Node.State is NodeState.Running or NodeState.NotStreaming).ToArray();
-        var unknown = answering.Where(n => !facts.Settings.ContainsKey(n.Name)).Select(n => n.Name).ToArray();
-        if (unknown.Length > 0)
+        foreach (var name in answering.Select(n => n.Name).Except(facts.Settings.Keys))
         {
             yield return new(
                 "ServerSettings", CheckStatus.Warning,
-                $"the PostgreSQL settings of {string.Join(", ", unknown)} cannot be read from this machine"
-                    + (facts.SettingsErrors.TryGetValue(unknown[0], out var error) ? $": {error}" : ""),
-                "run the check on a node; if the login was refused, allow postgres.user to log in from this machine",
-                Reason.PostgresUnavailable);
+                facts.SettingsErrors.GetValueOrDefault(name, $"the PostgreSQL settings of {name} cannot be read from this machine"),
+                "after a timeout, repeat the check; after a refused login, run it on a node, or admit postgres.user from this machine",
+                Reason.PostgresUnavailable) { Node = name };
         }
 
         var asked = answering.Where(n => facts.Settings.ContainsKey(n.Name))

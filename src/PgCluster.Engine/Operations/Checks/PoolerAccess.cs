@@ -53,7 +53,7 @@ internal static class PoolerAccess
     }
 
     // A pooler beside a node may listen on loopback alone.
-    public static string HostOf(PoolerInfo pooler, ClusterConfig config) =>
+    private static string HostOf(PoolerInfo pooler, ClusterConfig config) =>
         config.Nodes.FirstOrDefault(n => n.Name == pooler.Node)?.Host ?? pooler.Host;
 
     private static IEnumerable<SessionLogin> Logins(IEnumerable<HbaRule> rules, IEnumerable<string> addresses) =>

@@ -25,6 +25,14 @@ internal static class PoolerCheckup
                 Reason.PoolerUnreachable);
         }
 
+        foreach (var down in facts.View.Poolers.Where(p => p.Pooler is { State: PoolerState.Unreachable, ShutsDown: false }))
+        {
+            yield return FailoverChecks.Pooler(facts.View, down, null, false, new()) with
+            {
+                Remedy = $"start PgBouncer and its controller at {down.Pooler.Keeper}", Node = down.Pooler.Node,
+            };
+        }
+
         if (facts.View.Redirect?.InForce is { InCluster: false } away)
         {
             const string Name = "ClientsElsewhere";

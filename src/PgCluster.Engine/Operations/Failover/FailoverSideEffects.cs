@@ -43,6 +43,11 @@ internal static class FailoverSideEffects
             yield return request.Force ? check with { Status = CheckStatus.Warning } : check;
         }
 
+        foreach (var serving in ServingChecks.OfSuccessors(view, name => name == target))
+        {
+            yield return request.Force && serving.Status == CheckStatus.Failed ? serving with { Status = CheckStatus.Warning } : serving;
+        }
+
         foreach (var gap in view.Nodes.Where(n => n.Name == target).SelectMany(n => DurabilityCheckup.OfTarget(view, n)))
         {
             yield return gap;

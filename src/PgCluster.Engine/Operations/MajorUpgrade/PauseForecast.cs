@@ -19,6 +19,7 @@ internal sealed class PauseForecast(IEnumerable<PoolerInfo> poolers)
            from limit in new[]
            {
                (Setting: "query_wait_timeout", Seconds: pooler.Settings?.QueryWaitTimeoutSeconds),
+               (Setting: "client_login_timeout", Seconds: pooler.Settings?.ClientLoginTimeoutSeconds),
                (Setting: "query_timeout", Seconds: pooler.Settings?.QueryTimeoutSeconds),
                (Setting: "transaction_timeout", Seconds: pooler.Settings?.TransactionTimeoutSeconds),
            }

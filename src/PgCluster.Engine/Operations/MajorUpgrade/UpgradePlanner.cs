@@ -25,6 +25,7 @@ internal sealed class UpgradePlanner(ClusterScope cluster)
             return new(view, [.. checks], details, null);
         }
 
+        var serving = ServingChecks.OfSuccessors(await new ClusterObserver(cluster).TryServingAsync(view, cancellationToken), _ => true);
         var layout = UpgradeLayout.Of(view, primary, cluster.Config);
         var state = await ClusterState.ReadAsync(cluster.Store, cluster.Config, cancellationToken);
         var (survey, unread) = await AskAsync(primary.Name, cluster.Peers.Upgrades(primary.Name).SurveyAsync, cancellationToken);
@@ -38,7 +39,7 @@ internal sealed class UpgradePlanner(ClusterScope cluster)
         var assessment = new UpgradeAssessment(view, [], details, layout);
         PreflightCheck[] ofCutover =
         [
-            CommonChecks.LockFree(view), .. UpgradeChecks.OfCluster(view, state, layout, cluster.Config),
+            CommonChecks.LockFree(view), .. UpgradeChecks.OfCluster(view, state, layout, cluster.Config), .. serving,
             .. (await Schedule.ReadAsync(cluster.Store, cancellationToken)).Select(one => UpgradeChecks.OfSchedule(one.Operation)),
             .. survey is null ? [] : UpgradeDataChecks.Run(survey, from, primary.Postgres!.Timeline)
                 .Append(assessment.Forecast.Check(details.ExpectedPauseSeconds, request.SkipRehearsal)),

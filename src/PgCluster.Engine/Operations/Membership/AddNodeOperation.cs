@@ -55,6 +55,8 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
                 return streams ? null : own.Postgres.Evidence;
             },
             cancellationToken);
+        var view = await Observer.ObserveAsync(cancellationToken);
+        ServingChecks.Require(await Observer.TryServingAsync(view, cancellationToken), request.Name);
         return await slots.FinishAsync([request.Name], $"{request.Name} streams", cancellationToken);
     }
 }

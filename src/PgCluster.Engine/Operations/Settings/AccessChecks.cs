@@ -75,7 +75,7 @@ internal static class AccessChecks
 
     /// <summary>A pooler that does not report its mode is assumed to have the generated template.</summary>
     private static bool AsksForTls(PoolerInfo pooler, ClusterConfig config) =>
-        pooler.Settings?.ServerTlsMode is { } mode ? mode is not ("disable" or "allow") : config.Postgres.CaFile.Length > 0;
+        pooler.Settings?.ServerTlsMode is { } mode ? LoginRule.AsksForTls(mode) : config.Postgres.CaFile.Length > 0;
 
     private static IEnumerable<PreflightCheck> Refusals(
         string node, NodeConfiguration server, bool[] poolersAskForTls, IReadOnlyList<HbaRule> rules, SettingsProposal proposal,
@@ -127,9 +127,7 @@ internal static class AccessChecks
     }
 
     private static bool NeedsOtherCredentials(HbaRule before, HbaRule after) =>
-        before.Method != after.Method && after.Method != "trust" && !(IsPassword(before) && IsPassword(after));
-
-    private static bool IsPassword(HbaRule rule) => rule.Method is "scram-sha-256" or "md5" or "password";
+        before.Method != after.Method && after.Method != "trust" && !(before.UsesPassword && after.UsesPassword);
 
     private static string Describe(SessionLogin login) => login.Sessions == 0 ? $"logins from {login.Address}" : string.Create(
         CultureInfo.InvariantCulture,

@@ -17,6 +17,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
 
     private SettingsWriter _writer = null!;
     private SettingsProposal _proposal = null!;
+    private SettingsEffects _effects = null!;
 
     public IReadOnlyList<SettingChange> Details { get; private set; } = [];
 
@@ -27,7 +28,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
 
     protected override string Purpose => "a change of settings";
 
-    private TimeSpan LoadTimeout => Options.FollowTimeout + (2 * NodeInspection.StepTimeout);
+    private TimeSpan LoadTimeout => Options.FollowTimeout + ServingSurvey.Timeout;
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
@@ -51,12 +52,16 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
             Cluster, survey.Servers.Keys, TrialTimeout, (agent, ct) => agent.TryAsync(proposal.Next, ct), cancellationToken);
         var assessment = new SettingsAssessment(view, Config, survey, proposal, trials, !request.NoRestart);
         (_proposal, _writer, Details) = (proposal, new(Store, survey.Entry, proposal), assessment.Changes);
+        view = await Observer.TryServingAsync(view, cancellationToken);
+        _effects = new(view, proposal, Config);
+        PreflightCheck[] effects = [.. _effects.Predict(Details)];
+        var access = proposal.WritesAccess ? AccessChecks.Run(survey, proposal, view, Config) : AccessChecks.OfUnchangedFiles(survey);
         PreflightCheck[] edits = [.. SettingsChecks.Edits(view, proposal)];
         PreflightCheck[] checks =
         [
             .. nodes, .. SettingsChecks.Values(survey, proposal, Details), .. SettingsChecks.Trials(trials, errors),
             .. SettingsChecks.CustomNames(proposal, trials), .. edits,
-            .. proposal.WritesAccess ? AccessChecks.Run(survey, proposal, view, Config) : AccessChecks.OfUnchangedFiles(survey),
+            .. access.Where(check => check.Status != CheckStatus.Passed || effects.All(other => other.Name != check.Name)), .. effects,
             .. proposal.WritesAccess ? PoolerRuleChecks.Run(view, proposal) : [], .. proposal.Notes,
             .. assessment.Restarts.Nodes.Count > 0 ? assessment.RestartPlan.Checks.Except(basics) : [],
         ];
@@ -105,7 +110,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
     private async Task<string> ApplyAsync(string[] nodes, string[] reached, ClusterView view, CancellationToken cancellationToken)
     {
         await _writer.ExtendAsync(reached, Token, cancellationToken);
-        await AtOnce.EachAsync(nodes, node => Peers.Settings(node).ConfirmAsync(_proposal.Next.Number, cancellationToken));
+        await AtOnce.EachAsync(nodes, node => ConfirmAsync(view.Nodes.First(other => other.Name == node), cancellationToken));
         await AtOnce.EachAsync(
             [.. view.Nodes.Where(node => node.AcceptsConnections).Select(node => node.Name)],
             from => VerifyReplicationAsync(from, [.. nodes.Where(node => node != from)], cancellationToken));
@@ -116,6 +121,20 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
                 ? $"{change.Name}: changed"
                 : $"{change.Name}: '{change.OldValue}' -> '{change.NewValue}'"
             : change.NewValue.Length > 0 ? $"added '{change.NewValue}'" : $"removed '{change.OldValue}'";
+    }
+
+    private async Task ConfirmAsync(NodeObservation node, CancellationToken cancellationToken)
+    {
+        var loaded = await Peers.Settings(node.Name).ConfirmAsync(_proposal.Next.Number, cancellationToken);
+        if (_proposal.WritesAccess)
+        {
+            _effects.VerifyRules(node.Name, loaded);
+        }
+
+        if (node.Serving is not null && _proposal.NamesFor(node.Name).Any())
+        {
+            _effects.VerifyDatabases(node.Name, await Peers.Node(node.Name).TryServingAsync(TrialScope.All, cancellationToken));
+        }
     }
 
     /// <summary>A standby that is locked out continues to stream, so only a new connection shows it.</summary>

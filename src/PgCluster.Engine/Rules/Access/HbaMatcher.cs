@@ -51,7 +51,8 @@ internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<strin
     public bool? AddressMatches(string pattern, string? address) =>
         address is null || pattern == "all" ? true
         : Network(pattern) is { } network ? IPAddress.TryParse(address, out var client) && network.Contains(client)
-        : addresses.GetValueOrDefault(pattern) is { Count: > 0 } resolved ? resolved.Contains(address)
+        : addresses.GetValueOrDefault(pattern) is { Count: > 0 } resolved
+            ? resolved.Any(one => one == address || (Network(one) is not null && AddressMatches(one, address) == true))
         : null;
 
     public static bool? DatabaseMatches(string name, SessionLogin login) => (name, login.Database) switch

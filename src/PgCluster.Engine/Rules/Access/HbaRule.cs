@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Numerics;
 using System.Text.RegularExpressions;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;
 
@@ -26,12 +27,20 @@ internal sealed partial record HbaRule(string Type, string Database, string User
 
     public bool Rejects => Method == "reject";
 
+    /// <summary>True if the rule requires the role's password, and nothing else.</summary>
+    public bool UsesPassword => Method is "scram-sha-256" or "md5" or "password";
+
+    /// <summary>For <see cref="AccessFacts.Rules"/>, without the options, which may be secret.</summary>
+    public string[] Fields => [Type, Database, User, Address, Method.Split(' ') is [var name, _, ..] ? name + " ..." : Method];
+
     /// <summary>The host that the rule names; null for a network, a keyword or a suffix.</summary>
     public string? HostName =>
         Address is "" or "all" or "samehost" or "samenet" or ['.', ..] || Address.Contains('/', StringComparison.Ordinal) ? null : Address;
 
     /// <summary>The line without its comment, which identifies the rule.</summary>
     public string Text => string.Join(' ', new[] { Type, Database, User, Address, Method }.Where(part => part.Length > 0));
+
+    public static HbaRule Of(string[] fields) => new(fields[0], fields[1], fields[2], fields[3], fields[4]);
 
     /// <summary>Parses every rule of a file.</summary>
     /// <exception cref="FormatException">The message names the line.</exception>

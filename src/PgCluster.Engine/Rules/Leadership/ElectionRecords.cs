@@ -15,6 +15,9 @@ internal sealed record ElectionNode(
     /// <inheritdoc cref="NodeReport.ReplaySeconds"/>
     public double? ReplaySeconds { get; init; }
 
+    /// <inheritdoc cref="NodeReport.ServingFaults"/>
+    public int? ServingFaults { get; init; }
+
     /// <summary>0 below 2 s of replay, and one more for each doubling. It is coarse, so that concurrent elections agree.</summary>
     public int ReplayRank => (int)Math.Log2(Math.Max(1, ReplaySeconds ?? 0));
 }
@@ -32,6 +35,9 @@ internal sealed record ElectionSituation(
 
     /// <summary>See <see cref="Engine.Rules.CommitQuorum.RecordsAreOutdated"/>.</summary>
     public bool RecordsAreOutdated { get; init; }
+
+    /// <summary>True when the cluster has had no leader for so long that no preference may delay the promotion.</summary>
+    public bool IsOverdue { get; init; }
 }
 
 /// <summary>The result of an election.</summary>

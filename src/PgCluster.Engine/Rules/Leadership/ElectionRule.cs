@@ -17,6 +17,32 @@ internal static class ElectionRule
 
     public static ElectionVerdict Decide(ElectionSituation situation)
     {
+        var verdict = DecideByWal(situation);
+        var faults = situation.Nodes.FirstOrDefault(n => n.Name == verdict.Winner)?.ServingFaults;
+        return situation.Nodes.Select(n => n.ServingFaults).Where(fewer => fewer < faults).Distinct().Order()
+            .Select(fewer => ServingBetter(situation, verdict, fewer)).FirstOrDefault(better => better is not null) ?? verdict;
+    }
+
+    /// <summary>A standby with at most this many faults that has, or can fetch, every commit of the winner; null for none.</summary>
+    private static ElectionVerdict? ServingBetter(ElectionSituation situation, ElectionVerdict verdict, int? faults)
+    {
+        const string Why = "is not known to serve the applications as well as another standby";
+        situation = situation with
+        {
+            Nodes = [.. situation.Nodes.Select(n => n.ServingFaults <= faults ? n : n with { Barred = n.Barred ?? Why })],
+        };
+        var ready = Count(situation);
+        var other = ready.Vouched || (ready.Winner is not null && !PositionOf(verdict).IsAheadOf(PositionOf(ready)))
+            ? ready
+            : AfterFetchingWal(situation);
+        return other is not null && (other.Vouched || !verdict.Vouched) && !situation.IsOverdue ? other : null;
+
+        WalPosition PositionOf(ElectionVerdict one) =>
+            WalPosition.Of((one.Source ?? situation.Nodes.First(n => n.Name == one.Winner)).Vote!);
+    }
+
+    private static ElectionVerdict DecideByWal(ElectionSituation situation)
+    {
         var verdict = Count(situation);
         return verdict.Winner is not null
             ? Sooner(situation, verdict) ?? verdict

@@ -44,6 +44,7 @@ internal static class SettingPolicy
         ("wal_log_hints", "off") => "without data checksums, a former primary needs a base backup instead of pg_rewind",
         ("archive_mode", "off") => "point-in-time recovery ends at this change",
         ("default_transaction_isolation", "serializable") => "the standbys refuse queries",
+        ("default_transaction_read_only", "on") => "the applications cannot write",
         ("recovery_min_apply_delay", not "0") => "a delayed standby cannot be promoted",
         _ => null,
     };

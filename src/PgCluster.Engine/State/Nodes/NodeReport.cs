@@ -32,6 +32,9 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// </summary>
     public string? CannotLead { get; init; }
 
+    /// <summary>How many databases and logins would fail on this node; null before its first trial, and from an older agent.</summary>
+    public int? ServingFaults { get; init; }
+
     /// <summary>Why the agent's last attempt to start or rejoin the server failed; null if none has failed since it last ran.</summary>
     public string? LastFailure { get; init; }
 

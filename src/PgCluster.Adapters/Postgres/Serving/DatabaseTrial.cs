@@ -1,0 +1,156 @@
+using System.Data;
+using System.Text.Json;
+using Npgsql;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>A session that an application could open.</summary>
+/// <param name="Role">A role whose own setting loads a library; null for all other roles.</param>
+/// <param name="Setting">That setting, as name=value.</param>
+internal sealed record TrialSession(string Database, string? Role, string? Setting)
+{
+    public string Login => Role is null ? "a new session" : $"a new session of role {Role}";
+}
+
+/// <param name="Uses">The kind and name of each object of the host that the database uses.</param>
+internal sealed record SessionResult(List<ServingFault> Faults, List<(string Kind, string Name)> Uses);
+
+/// <summary>Opens sessions with an application's settings, and makes them use what the databases need from the host.</summary>
+/// <param name="fatal">The statements during which a session was lost. A damaged library can crash the server, so none is repeated.</param>
+internal sealed class DatabaseTrial(
+    ServerInstance server, Func<string, LocalPostgresOptions> loginTo, bool isSuperuser, ISet<string> fatal, CancellationToken cancellation)
+{
+    internal const string Library = "library";
+    internal const string Extension = "extension";
+    internal const string Locale = "locale";
+    internal const string ReadOnly = "read-only";
+
+    // DROP DATABASE and CREATE DATABASE wait five seconds for other sessions to end.
+    private const string StatementTimeout = "-c statement_timeout=4s";
+
+    // The database's owner chooses the defaults, so they end before the first query.
+    private const string ProtectSql = """
+        SHOW default_transaction_isolation; SET default_transaction_isolation = 'read committed';
+        SET search_path = pg_catalog; SET role = none; SET jit = off; SET idle_session_timeout = '4s'
+        """;
+
+    // Unlike LOAD, the validator needs no superuser, and also finds a library that lacks a function.
+    private const string ObjectsSql = $"""
+        WITH collations AS (
+          SELECT * FROM pg_collation WHERE oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass))
+        SELECT json_agg(json_build_array(kind, name, statement))::text FROM (
+          SELECT '{Library}', probin, format(
+            'SELECT count(fmgr_c_validator(oid)), %L FROM pg_proc WHERE oid >= 10000 AND probin = %L AND has_function_privilege(oid, %L)',
+            md5(string_agg(prosrc, ' ')), probin, 'EXECUTE')
+          FROM pg_proc WHERE oid >= 10000 AND probin IS NOT NULL GROUP BY probin
+          UNION ALL
+          SELECT '{Extension}', extname::text, CASE WHEN extname = 'pg_stat_statements'
+            THEN format('SELECT count(*) FROM %s.pg_stat_statements(false)', extnamespace::regnamespace) END
+          FROM pg_extension e WHERE extname <> 'pg_stat_statements' OR EXISTS (
+            SELECT FROM pg_proc WHERE proname = extname AND pronamespace = extnamespace AND proargtypes = '16' AND probin IS NOT NULL)
+          UNION ALL
+          SELECT 'collation', collname::text, format('SELECT %L < %L COLLATE %s, %L', 'a', 'b', oid::regcollation, to_json(c))
+          FROM collations c
+          UNION ALL
+          SELECT '{Locale}', unnest(ARRAY[collcollate, collctype])::text, NULL FROM collations WHERE collprovider = 'c'
+          UNION ALL
+          SELECT 'text search dictionary', dictname::text,
+            format('SELECT ts_lexize(%L, %L)::text, %L', oid::regdictionary, 'a', dictinitoption)
+          FROM pg_ts_dict WHERE oid >= 16384 AND dicttemplate NOT IN (SELECT oid FROM pg_ts_template WHERE tmplname = 'thesaurus')
+          UNION ALL
+          SELECT 'tablespace', spcname::text, format('SELECT pg_stat_file(%L, false)::text', regexp_replace(path, '/[^/]*$', ''))
+          FROM pg_tablespace t, LATERAL (
+            SELECT pg_relation_filepath(oid) FROM pg_class WHERE reltablespace = t.oid AND relfilenode <> 0 AND relpersistence = 'p' LIMIT 1
+          ) AS one (path) WHERE t.oid >= 16384
+          UNION ALL
+          SELECT '{ReadOnly}', '', NULL FROM pg_settings WHERE current_setting('default_transaction_read_only')::boolean
+            AND name = 'default_transaction_read_only' AND source = 'configuration file'
+          UNION ALL
+          SELECT CASE WHEN pg_is_in_recovery() THEN 'standby' ELSE 'primary' END, '', NULL) AS objects (kind, name, statement)
+        """;
+
+    private static readonly TimeSpan SessionLifetime = TimeSpan.FromMilliseconds(500);
+
+    // Databases with the same objects have the same statements.
+    private readonly HashSet<string> _passed = [];
+
+    internal async Task<SessionResult> RunAsync(TrialSession target)
+    {
+        var result = new SessionResult([], []);
+        var setting = target.Setting?.Replace(@"\", @"\\", StringComparison.Ordinal).Replace(" ", @"\ ", StringComparison.Ordinal);
+        await using var sql = new PostgresConnection(
+            loginTo(target.Database) with { ConnectTimeout = NodeInspection.StepTimeout }, server.Time, server.Logger,
+            startupOptions: setting is null ? StatementTimeout : $"{StatementTimeout} -c {setting}");
+        try
+        {
+            Queue<(string Part, string Sql)>? statements = null;
+            while (statements is not { Count: 0 })
+            {
+                sql.Forget();
+                await using var session = await sql.OpenAsync(cancellation);
+                var isolation = await AskAsync(session, ProtectSql);
+                statements ??= target.Role is null ? await ListAsync(session, isolation, target, result) : [];
+                await UseAsync(session, statements, target, result);
+            }
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException)
+        {
+            result.Faults.Add(FaultOf(target, target.Login, e));
+        }
+
+        return result;
+    }
+
+    private async Task<Queue<(string, string)>> ListAsync(
+        NpgsqlConnection session, string? isolation, TrialSession target, SessionResult result)
+    {
+        var objects = JsonElement.Parse((await AskAsync(session, ObjectsSql))!).EnumerateArray()
+            .Select(row => (Kind: row[0].GetString()!, Name: row[1].GetString() ?? "", Sql: row[2].GetString())).ToList();
+        result.Uses.AddRange(objects.Select(one => (one.Kind, one.Name)));
+        if (isolation == "serializable" && objects.Exists(one => one.Kind == "standby"))
+        {
+            result.Faults.Add(new(target.Database, "a query", "a standby refuses the default isolation level serializable", false));
+        }
+
+        return new(objects.Where(one => one.Sql is not null && !_passed.Contains(one.Sql)).Select(o => ($"{o.Kind} {o.Name}", o.Sql!)));
+    }
+
+    /// <summary>Ends early when the session is too old, or when the driver has closed it after an error about a file.</summary>
+    private async Task UseAsync(
+        NpgsqlConnection session, Queue<(string Part, string Sql)> statements, TrialSession target, SessionResult result)
+    {
+        var began = server.Time.GetTimestamp();
+        while (session.State == ConnectionState.Open && server.Time.GetElapsedTime(began) < SessionLifetime
+            && statements.TryDequeue(out var statement))
+        {
+            if (fatal.Contains(statement.Sql))
+            {
+                result.Faults.Add(new(target.Database, statement.Part, "it has ended a session; reload the agent to try it again", false));
+                continue;
+            }
+
+            try
+            {
+                await AskAsync(session, statement.Sql);
+                _passed.Add(statement.Sql);
+            }
+            catch (NpgsqlException e)
+            {
+                fatal.UnionWith(e is PostgresException ? [] : [statement.Sql]);
+                result.Faults.Add(FaultOf(target, statement.Part, e));
+            }
+        }
+    }
+
+    private Task<string?> AskAsync(NpgsqlConnection session, string sql) => PostgresConnection.ScalarAsync(session, sql, cancellation);
+
+    /// <summary>An error that concerns only the agent's role, or only this moment, says nothing about an application.</summary>
+    private ServingFault FaultOf(TrialSession target, string part, Exception error) => error switch
+    {
+        PostgresException { SqlState: var code } refusal when code[..2] is not ("28" or "40" or "53" or "57")
+            && code != PostgresErrorCodes.LockNotAvailable && (isSuperuser || code != PostgresErrorCodes.InsufficientPrivilege) =>
+            new(target.Database, part, refusal.MessageText + (refusal.Detail is { } detail ? $" ({detail.TrimEnd('.')})" : "")),
+        _ => new(target.Database, part, $"it could not be tried ({ServerInstance.Describe(error)})", false),
+    };
+}

@@ -1,0 +1,163 @@
+using System.Collections.Concurrent;
+using System.Text.Json;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>Tries what an application would get from a server, one database at a time, and keeps the latest result of each.</summary>
+/// <param name="control">The agent's own connection to that server.</param>
+/// <param name="loginTo">Null for the node's own server.</param>
+#pragma warning disable CA1001 // The semaphore's wait handle is never used.
+internal sealed class ServingTrial(ServerInstance server, PostgresConnection control, Func<string, LocalPostgresOptions>? loginTo = null)
+#pragma warning restore CA1001
+{
+    private const int NextSessions = 4;
+
+    // A login to a database that is being copied or dropped would wait, and its backend would outlive the agent's timeout.
+    private const string SessionsSql = """
+        WITH open AS (SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND datname <> 'template1')
+        SELECT json_build_object(
+          'is_superuser', current_setting('is_superuser')::boolean,
+          'configuration', concat(pg_postmaster_start_time(), date_trunc('second', pg_conf_load_time())),
+          'sessions', ARRAY (
+            SELECT json_build_array(datname, NULL, NULL) FROM open
+            UNION ALL
+            SELECT json_build_array(datname, rolname, item)
+            FROM pg_db_role_setting JOIN pg_roles r ON r.oid = setrole, unnest(setconfig) AS item, open
+            WHERE rolcanlogin AND item ~ '^(session|local)_preload_libraries='
+              AND (open.oid = setdatabase OR setdatabase = 0 AND datname = current_database())),
+          'locked', ARRAY (
+            SELECT datname FROM pg_locks JOIN open ON oid = objid
+            WHERE classid = 'pg_database'::regclass AND mode IN ('ShareLock', 'AccessExclusiveLock')),
+          'locales', ARRAY (
+            SELECT unnest(ARRAY[datcollate, datctype])::text FROM pg_database
+            UNION SELECT current_setting('lc_' || name) FROM unnest(ARRAY['messages', 'monetary', 'numeric', 'time']) AS name),
+          'libraries', ARRAY (
+            SELECT setting FROM pg_settings WHERE name IN ('shared_preload_libraries', 'session_preload_libraries', 'archive_library')
+            UNION SELECT plugin::text FROM pg_replication_slots WHERE plugin IS NOT NULL
+            UNION SELECT split_part(item, '=', 2) FROM pg_db_role_setting, unnest(setconfig) AS item WHERE item ~ '^\w+_libraries='))
+        """;
+
+    private readonly AccessReader _access = new(server, control);
+    private readonly SemaphoreSlim _trying = new(1, 1);
+    private readonly ConcurrentDictionary<TrialSession, Outcome> _outcomes = new();
+    private readonly HashSet<string> _fatal = [];
+    private readonly InstalledPackages _packages = new();
+
+    /// <summary>Tries a temporary server.</summary>
+    internal static async Task<ServingSurvey> RunOnceAsync(
+        ServerInstance server, Func<string, LocalPostgresOptions> loginTo, CancellationToken cancellationToken)
+    {
+        await using var control = new PostgresConnection(loginTo(server.Options.Database), server.Time, server.Logger);
+        return await new ServingTrial(server, control, loginTo).RunAsync(TrialScope.All, [], cancellationToken);
+    }
+
+    /// <inheritdoc cref="IServerInspection.TryServingAsync"/>
+    internal async Task<ServingSurvey> RunAsync(TrialScope scope, string[] hosts, CancellationToken cancellationToken)
+    {
+        ServingSurvey? survey = null;
+        await server.TryAsync("could not be tried", async () => survey = await SurveyAsync(scope, hosts, cancellationToken));
+        return survey!;
+    }
+
+    private static IEnumerable<string> Texts(JsonElement facts, string name) =>
+        facts.GetProperty(name).EnumerateArray().Select(item => item.GetString()!);
+
+    private static TrialSession[] SessionsIn(JsonElement facts) =>
+    [
+        .. facts.GetProperty("sessions").EnumerateArray()
+            .Select(row => new TrialSession(row[0].GetString()!, row[1].GetString(), row[2].GetString())),
+    ];
+
+    private async Task<ServingSurvey> SurveyAsync(TrialScope scope, string[] hosts, CancellationToken cancellationToken)
+    {
+        // Before the trial, whose sessions would count against the connection limits.
+        var (access, logins) = (await _access.ReadAsync(hosts, cancellationToken), await _access.ReadLoginsAsync(cancellationToken));
+        var (askedAt, facts) = (server.Time.GetTimestamp(), await _access.QueryAsync(SessionsSql, cancellationToken));
+        var sessions = SessionsIn(facts);
+        var due = Choose(scope, sessions, facts).ToHashSet();
+        await TryAsync(due, facts, askedAt, cancellationToken);
+        if (_outcomes.Values.Any(outcome => outcome.Result.Faults.Count > 0))
+        {
+            // A database that was dropped or closed meanwhile has no fault.
+            sessions = [.. sessions.Intersect(SessionsIn(await _access.QueryAsync(SessionsSql, cancellationToken)))];
+        }
+
+        foreach (var gone in _outcomes.Keys.Except(sessions))
+        {
+            _outcomes.TryRemove(gone, out _);
+        }
+
+        var uses = _outcomes.Values.SelectMany(outcome => outcome.Result.Uses).Distinct().ToLookup(use => use.Kind, use => use.Name);
+        return new([.. sessions.SelectMany(FaultsOf)], uses.Contains(DatabaseTrial.ReadOnly), access, logins, NeedsOf(uses, facts));
+
+        IEnumerable<ServingFault> FaultsOf(TrialSession session) => _outcomes.GetValueOrDefault(session) switch
+        {
+            var old when due.Contains(session) && !(old?.At >= askedAt) =>
+                [new(session.Database, session.Login, "it was not tried, because it is locked, slow or not named in UTF-8", false)],
+            var outcome => outcome?.Result.Faults ?? [],
+        };
+    }
+
+    private IEnumerable<TrialSession> Choose(TrialScope scope, TrialSession[] sessions, JsonElement facts)
+    {
+        var oldestFirst = sessions.OrderBy(session => _outcomes.GetValueOrDefault(session)?.At);
+        var unproven = oldestFirst.Where(session => _outcomes.GetValueOrDefault(session) is not { Result.Faults: [] } outcome
+            || !facts.GetProperty("configuration").ValueEquals(outcome.Configuration));
+        return scope switch
+        {
+            TrialScope.None => [],
+            TrialScope.Next => unproven.Take(NextSessions / 2).Union(oldestFirst).Take(NextSessions),
+            TrialScope.Unproven => unproven,
+            _ => oldestFirst,
+        };
+    }
+
+    /// <summary>Concurrent callers share the sessions that begin after their requests.</summary>
+    private async Task TryAsync(IEnumerable<TrialSession> due, JsonElement facts, long askedAt, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(ServingSurvey.TrialTimeout, server.Time, cancellationToken);
+        var trial = new DatabaseTrial(
+            server, loginTo ?? (name => server.Options with { Database = name }), facts.GetProperty("is_superuser").GetBoolean(), _fatal,
+            limit.Token);
+        try
+        {
+            foreach (var session in due.Where(CanBeOpened))
+            {
+                await _trying.WaitAsync(limit.Token);
+                using var held = new ServerInstance.HeldGate(_trying);
+                if (!(_outcomes.GetValueOrDefault(session)?.At >= askedAt))
+                {
+                    // The second attempt excuses an object that was dropped during the first.
+                    var (at, result) = (server.Time.GetTimestamp(), await trial.RunAsync(session));
+                    result = result.Faults.Exists(fault => fault.IsCertain) ? await trial.RunAsync(session) : result;
+                    _outcomes[session] = new(result, at, facts.GetProperty("configuration").GetString()!);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // The remaining sessions are reported as not tried.
+        }
+
+        bool CanBeOpened(TrialSession session) =>
+            !Texts(facts, "locked").Contains(session.Database) && !session.Database.Contains('\uFFFD', StringComparison.Ordinal);
+    }
+
+    private DatabaseNeeds NeedsOf(ILookup<string, string> uses, JsonElement facts)
+    {
+        string[] libraries = [.. uses[DatabaseTrial.Library].Select(DatabaseNeeds.LibraryName)];
+        string[] loaded = [.. libraries.Union(Texts(facts, "libraries").SelectMany(DatabaseNeeds.LibrariesIn))];
+        var owners = _packages.ByFileName(server.Options.IsRemote ? null : server.Major);
+        var files = loaded.Select(name => name + ".so").Concat(uses[DatabaseTrial.Extension].Select(name => name + ".control"));
+        return DatabaseNeeds.Of(
+        [
+            new([.. Texts(facts, "locales").Union(uses[DatabaseTrial.Locale]).Except(["", "C", "POSIX"])], libraries,
+                [.. files.SelectMany(file => owners[file])], [.. loaded.Where(name => !owners.Contains(name + ".so"))]),
+        ]);
+    }
+
+    /// <param name="Configuration">Changes with each start and reload of the server.</param>
+    private sealed record Outcome(SessionResult Result, long At, string Configuration);
+}

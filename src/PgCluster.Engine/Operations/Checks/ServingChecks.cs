@@ -1,0 +1,108 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Turns the nodes' <see cref="ServingSurvey"/>s into checks.</summary>
+internal static class ServingChecks
+{
+    public const string Databases = "ServesDatabases";
+    public const string Logins = "ServesLogins";
+
+    public const string DatabaseRemedy = "install the missing locale, package or file, or correct the setting; "
+        + "Update-PgCluster installs the locales and packages, and PostgreSQL may need a restart after locale-gen";
+
+    private const string Expiry = "PasswordExpiry";
+
+    private const string LoginRemedy = "correct the role, the database or pg_hba.conf; if the refusal is intended, "
+        + "terminate the sessions, and drop the role or reject it with Add-PgClusterAccess";
+
+    private static readonly TimeSpan ExpiryNotice = TimeSpan.FromDays(7);
+
+    public static IReadOnlyList<string> Names { get; } = [Databases, Logins, Expiry];
+
+    /// <summary>The checks of Test-PgCluster. Other checks report a server that is down.</summary>
+    public static IEnumerable<PreflightCheck> Run(ClusterView view) =>
+        [.. Judge(view, [.. view.Nodes.Where(node => node.AcceptsConnections)], excused: []), .. Expiring(view)];
+
+    /// <summary>The checks of nodes that may take the primary's place. A fault that the primary has too is only a warning.</summary>
+    public static IEnumerable<PreflightCheck> OfSuccessors(ClusterView view, Func<string, bool> isSuccessor) => Judge(
+        view, [.. view.Nodes.Where(node => node.AcceptsConnections && isSuccessor(node.Name))],
+        excused: view.Primary is { } primary ? [.. FaultsOf(view, primary)] : []);
+
+    /// <summary>For the last step that adds a node.</summary>
+    /// <exception cref="PgClusterException">The node fails where the primary does not.</exception>
+    public static string Require(ClusterView view, string node)
+    {
+        var checks = OfSuccessors(view, name => name == node).ToList();
+        return checks.Find(check => check.Status == CheckStatus.Failed) is { } failed
+            ? throw new PgClusterException(Reason.NodeNotReady, failed.InOneLine()) { Target = node }
+            : string.Join("; ", checks.Select(check => check.Evidence));
+    }
+
+    public static IEnumerable<ServingFault> FaultsOf(ClusterView view, NodeObservation node) => node.Serving is { } server
+        ? [.. ServingRule.DatabaseFaults(server), .. LoginFaults(view, server), .. PoolerFaults(view, server.Access)]
+        : [];
+
+    public static IReadOnlyList<KnownLogin> LoginsFor(ClusterView view, ServingSurvey server) =>
+        ServingRule.LoginsFor(server, view.Nodes.Select(node => node.Serving).OfType<ServingSurvey>());
+
+    public static IEnumerable<ServingFault> PoolerFaults(ClusterView view, AccessFacts server) =>
+        from pooler in FailoverChecks.PoolersInUse(view).Select(observed => observed.Pooler)
+        where pooler.Settings?.ServerTlsMode is not null
+        let host = view.Nodes.FirstOrDefault(node => node.Name == pooler.Node)?.Node.Host ?? pooler.Host
+        let fault = new LoginRule(server).JudgePooler(pooler.Name, host, pooler.Settings!.ServerTlsMode!)
+        where fault is not null
+        select fault;
+
+    private static IEnumerable<ServingFault> LoginFaults(ClusterView view, ServingSurvey server) =>
+        ServingRule.LoginFaults(server.Access, LoginsFor(view, server));
+
+    private static IEnumerable<PreflightCheck> Judge(ClusterView view, NodeObservation[] nodes, ServingFault[] excused)
+    {
+        var names = string.Join(", ", nodes.Select(node => node.Name));
+        return nodes.Length == 0 ? [] :
+        [
+            .. nodes.SelectMany(OfDatabases).DefaultIfEmpty(new(
+                Databases, CheckStatus.Passed, $"on {names}, every database accepts a new session and has its libraries and locales")),
+            .. nodes.SelectMany(OfLogins).DefaultIfEmpty(new(Logins, CheckStatus.Passed, $"{names} would accept every known login again")),
+        ];
+
+        IEnumerable<PreflightCheck> OfDatabases(NodeObservation node) => node.Serving is { } server
+            ? Checks(Databases, node, ServingRule.DatabaseFaults(server), ServingRule.DescribeDatabases, DatabaseRemedy)
+            : [NotTried(Databases, node)];
+
+        IEnumerable<PreflightCheck> OfLogins(NodeObservation node) => node.Serving is not { } server ? [NotTried(Logins, node)] :
+        [
+            .. Checks(
+                Logins, node, LoginFaults(view, server).Concat(PoolerFaults(view, server.Access)), ServingRule.DescribeLogins, LoginRemedy),
+            .. new[] { server.Access.Doubt }.OfType<string>().Select(doubt => new PreflightCheck(
+                Logins, CheckStatus.Warning, $"the logins to {node.Name} were not checked completely: {doubt}",
+                "reload PostgreSQL, or grant the privileges that docs/how-to/configure.md lists") { Node = node.Name }),
+        ];
+
+        IEnumerable<PreflightCheck> Checks(
+            string name, NodeObservation node, IEnumerable<ServingFault> faults,
+            Func<IEnumerable<ServingFault>, IEnumerable<(string Text, string[] Subjects)>> describe, string remedy) =>
+            from fault in faults
+            group fault by fault.IsCertain && !fault.IsAmong(excused) ? CheckStatus.Failed : CheckStatus.Warning into same
+            from finding in describe(same)
+            select new PreflightCheck(name, same.Key, $"on {node.Name}, {finding.Text}", remedy, Reason.TargetNotEligible)
+            {
+                Node = node.Name, Objects = finding.Subjects,
+            };
+    }
+
+    private static PreflightCheck NotTried(string name, NodeObservation node) => new(
+        name, CheckStatus.Warning, $"{node.Name} was not checked: {node.ServingError ?? "its agent was not asked"}",
+        "upgrade the agent if it is version 0.3.0 or earlier; otherwise repeat the check") { Node = node.Name };
+
+    /// <summary>Also names the roles whose sessions are too short or too rare to be seen.</summary>
+    private static IEnumerable<PreflightCheck> Expiring(ClusterView view) => view.Primary?.Serving is not { } server ? [] :
+        (from role in server.Access.Roles
+         where role.Value is { CanLogIn: true, Password: not "none" } && role.Value.ValidSeconds < ExpiryNotice.TotalSeconds
+         group role.Key by role.Value.ValidSeconds > 0 ? $"expire within {ExpiryNotice.Days} days" : "have expired" into roles
+         select new PreflightCheck(Expiry, CheckStatus.Warning, $"the passwords of these roles {roles.Key}: {ServingRule.Listed(roles)}",
+             "run ALTER ROLE with a later VALID UNTIL, or with NOLOGIN") { Objects = [.. roles] })
+        .DefaultIfEmpty(new(Expiry, CheckStatus.Passed, $"no password expires within {ExpiryNotice.Days} days"));
+}
