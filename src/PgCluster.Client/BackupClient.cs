@@ -1,6 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 
@@ -17,8 +18,13 @@ internal sealed class BackupClient(ClusterConnection connection, ClusterSites si
     }
 
     /// <inheritdoc cref="ClusterBackups.BackUpAsync"/>
-    public async Task<ClusterBackup> BackUpAsync(BackupType type, IProgress<string>? progress, CancellationToken cancellationToken) =>
-        await (await BackupsAsync(cancellationToken)).BackUpAsync(type, progress, cancellationToken);
+    public async Task<ClusterBackup> BackUpAsync(
+        BackupType type, IProgress<string>? progress, CancellationToken cancellationToken, bool takesOver = false) =>
+        await (await BackupsAsync(cancellationToken)).BackUpAsync(type, progress, cancellationToken, takesOver);
+
+    /// <inheritdoc cref="ClusterBackups.ReadManifestAsync"/>
+    internal async Task<ClusterManifest?> ReadManifestAsync(CancellationToken cancellationToken) =>
+        await (await BackupsAsync(cancellationToken)).ReadManifestAsync(cancellationToken);
 
     /// <inheritdoc cref="ClusterBackups.TestAsync"/>
     public async Task<BackupTestResult> TestAsync(

@@ -6,7 +6,7 @@ namespace PgCluster.Adapters.Backups;
 internal sealed class ArchiveSettings(ServerInstance server, ServerSql db, ServerSettings settings, PgBackRest engine)
 {
     /// <inheritdoc cref="Engine.Ports.IBackupRepository.ConfigureServerAsync"/>
-    internal async Task<string?> ApplyAsync(CancellationToken cancellationToken)
+    internal async Task<string?> ApplyAsync(bool hasOtherOwner, CancellationToken cancellationToken)
     {
         await engine.ReadVersionAsync(cancellationToken);
 
@@ -18,18 +18,18 @@ internal sealed class ArchiveSettings(ServerInstance server, ServerSql db, Serve
             return "archive_library is set, so archive_command is not used; reset archive_library";
         }
 
-        var archives = !engine.Config.ReadOnly;
+        var archives = !engine.Config.ReadOnly && !hasOtherOwner;
         if (!IsOwn(archive) && archive.Contains("pgbackrest", StringComparison.Ordinal) != archives)
         {
-            return $"its archive_command {(archives ? "does not call pgBackRest" : "calls pgBackRest despite backup.read_only")}; "
+            return $"its archive_command {(archives ? "does not call pgBackRest" : "calls pgBackRest for a read_only stanza")}; "
                 + "set it to an empty string, and the agent sets its own";
         }
 
         await settings.EditAndReloadAsync(
             conf => (archives && mode == "off" && conf.Set("archive_mode", "on"))
-                | (IsOwn(archive) && conf.Set("archive_command", engine.ArchiveCommand))
+                | (IsOwn(archive) && conf.Set("archive_command", hasOtherOwner ? "false" + PgBackRest.OwnCommandMark : engine.ArchiveCommand))
                 | (IsOwn(restore) && conf.Get("restore_command") != RestoreCommandOverride.SuspendedRestoreCommand
-                    && conf.Set("restore_command", engine.RestoreCommand)),
+                    && conf.Set("restore_command", hasOtherOwner ? "" : engine.RestoreCommand)),
             cancellationToken);
         return archives && await db.RunAsync("SHOW archive_mode", cancellationToken) == "off"
             ? "archive_mode = on takes effect at the next restart; run Restart-PgClusterNode"

@@ -18,13 +18,22 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
 
     // From the latest read of the catalog. The leader reads it before each backup.
     private volatile IReadOnlyList<int>? _repositories;
+    private volatile StanzaOwner? _owner;
 
-    public Task<string?> ConfigureServerAsync(CancellationToken cancellationToken) => settings.ApplyAsync(cancellationToken);
+    public Task<string?> ConfigureServerAsync(bool hasOtherOwner, CancellationToken cancellationToken) =>
+        settings.ApplyAsync(hasOtherOwner, cancellationToken);
+
+    public async Task AnnotateAsync(string label, StanzaOwner owner, ClusterManifest? manifest, CancellationToken cancellationToken)
+    {
+        string[] notes = manifest is null ? [] : [CatalogReader.Note(CatalogReader.ManifestAnnotation, manifest.ToJson())];
+        await engine.AnnotateAsync(_repositories![0], label, [NoteOf(owner), .. notes], cancellationToken);
+        _owner = owner;
+    }
 
     public async Task<BackupCatalog> ReadAsync(CatalogDepth depth, CancellationToken cancellationToken)
     {
         var catalog = await CatalogReader.ReadAsync(engine, depth, cancellationToken);
-        _repositories = catalog.Repositories;
+        (_repositories, _owner) = (catalog.Repositories, catalog.Owner);
         return catalog with { FreeBytes = engine.Config.IsDirectory ? new DriveInfo(engine.Config.Repository).AvailableFreeSpace : null };
     }
 
@@ -74,6 +83,7 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
             [
                 "--type=" + type switch { BackupType.Full => "full", BackupType.Differential => "diff", _ => "incr" }, "--start-fast",
                 .. requestId is null ? Array.Empty<string>() : [$"--annotation={CatalogReader.RequestAnnotation}={requestId}"],
+                .. _owner is { } owner ? [$"--annotation={NoteOf(owner)}"] : Array.Empty<string>(),
                 .. isExtra ? [$"--annotation={CatalogReader.ExtraAnnotation}=y"] : Array.Empty<string>(),
                 .. await BlockOptionsAsync(key, cancellationToken), $"--repo={key}", "--no-expire-auto", ArchiveWait.Option, "backup",
             ];
@@ -138,6 +148,8 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
     /// between that return and the next backup, which the earlier backups need.
     /// </summary>
     private static bool MustKeepWal(BackupCatalog catalog) => catalog.Systems.Any(system => system.HasSplitWal);
+
+    private static string NoteOf(StanzaOwner owner) => CatalogReader.Note(CatalogReader.OwnerAnnotation, owner.ToJson());
 
     private async Task CopyAsync(string[] arguments, Action<int> progress, CancellationToken cancellationToken)
     {

@@ -22,7 +22,7 @@ internal sealed class BackupVersion(ServerInstance server, int? major)
     internal async Task RequireAsync(bool asOwnServer, CancellationToken cancellationToken)
     {
         await Programs.VerifyProgramsAsync(cancellationToken);
-        if (asOwnServer && !IsOwn && await Programs.Trial().FindObstaclesOfVersionAsync(cancellationToken) is [_, ..] obstacles)
+        if (asOwnServer && !IsOwn && await FindObstaclesAsync(cancellationToken) is [_, ..] obstacles)
         {
             throw new PgClusterException(
                 Reason.InvalidConfiguration, $"PostgreSQL {major} would not start: {string.Join("; ", obstacles)}")
@@ -49,6 +49,16 @@ internal sealed class BackupVersion(ServerInstance server, int? major)
                 : lines.Length <= 1 ? ""
                 : await FilterAsync(lines[..(lines.Length / 2)]) + await FilterAsync(lines[(lines.Length / 2)..]);
         }
+    }
+
+    /// <summary>A node without a configuration gets that of the backup.</summary>
+    private async Task<List<string>> FindObstaclesAsync(CancellationToken cancellationToken)
+    {
+        await using var scratch = new TemporaryServer(Programs, "trial", null);
+        ServerSettings.CopyTo(scratch.Home, Programs);
+        return File.Exists(server.MainConfigFile)
+            ? await Programs.Trial().FindObstaclesOfVersionAsync(scratch.Home, cancellationToken)
+            : [];
     }
 
     private IEnumerable<string> LinesOf(string file, int depth) => depth > MaxIncludeDepth ? [] : DurableFile

@@ -1,4 +1,6 @@
+using System.Buffers.Text;
 using System.Globalization;
+using System.Text;
 using System.Text.Json;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Rules;
@@ -11,6 +13,8 @@ internal static class CatalogReader
 {
     internal const string RequestAnnotation = "pgcluster-request";
     internal const string ExtraAnnotation = "pgcluster-extra";
+    internal const string OwnerAnnotation = "pgcluster-owner";
+    internal const string ManifestAnnotation = "pgcluster-manifest";
 
     private const int NoStanza = 1;
     private const int NoBackup = 2;
@@ -101,13 +105,21 @@ internal static class CatalogReader
             Backups = [.. backups.Select(one => ToBackup(one) with { MajorVersion = major })],
             ExtraBackups = [.. backups.Where(one => Annotation(one, ExtraAnnotation) is not null).Select(one => ToBackup(one).Label)],
             Archives = [.. stanza.GetProperty("archive").EnumerateArray().Where(IsOfSystem).Select(a => a.GetProperty("id").GetString()!)],
+            Owner = EngineJson.Read(Notes(OwnerAnnotation).LastOrDefault(), EngineJson.Default.StanzaOwner),
+            Manifest = EngineJson.Read(Notes(ManifestAnnotation).OfType<string>().LastOrDefault(), EngineJson.Default.ClusterManifest),
             HasSplitWal = backups.Exists(one => IdOf(one.GetProperty("database")) != IdOf(entries[^1])),
         };
         return backups.Count == 0 ? catalog : catalog with { SegmentBytes = SegmentBytesOf(backups[0]) };
 
+        IEnumerable<string?> Notes(string key) => backups.Select(backup => Annotation(backup, key))
+            .Select(text => text is not null && Base64Url.IsValid(text) ? Encoding.UTF8.GetString(Base64Url.DecodeFromChars(text)) : null);
+
         bool IsOfSystem(JsonElement item) => item.GetProperty("database") is var database
             && entries.Any(entry => IdOf(entry) == IdOf(database) && RepositoryOf(entry) == RepositoryOf(database));
     }
+
+    /// <summary>pgBackRest splits annotations at colons and equals signs.</summary>
+    internal static string Note(string key, string json) => $"{key}={Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json))}";
 
     private static int IdOf(JsonElement database) => database.GetProperty("id").GetInt32();
 

@@ -7,6 +7,11 @@ namespace PgCluster.Adapters.Backups;
 /// <summary>Logs in to every database of a server, and finds what a restore cannot take back on its own.</summary>
 internal sealed class DataSurveyor(ServerInstance server, Func<string, LocalPostgresOptions> loginTo)
 {
+    private const string LoginsSql = """
+        SELECT encode(sha256(convert_to(concat_ws(' ', rolpassword, rolconnlimit, rolvaliduntil AT TIME ZONE 'UTC'), 'UTF8')), 'hex')
+          || rolname FROM pg_authid WHERE rolcanlogin
+        """;
+
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromMinutes(1);
 
     internal async Task<DataSurvey> ReadAsync(CancellationToken cancellationToken)
@@ -20,9 +25,7 @@ internal sealed class DataSurveyor(ServerInstance server, Func<string, LocalPost
             errors, Unlogged: OfKind('u'), Moves: OfKind('m'),
             Subscriptions: await ListAsync("SELECT subname FROM pg_subscription WHERE subenabled", cancellationToken),
             PreparedTransactions: await ListAsync("SELECT gid FROM pg_prepared_xacts", cancellationToken),
-            Logins: [.. (await ListAsync(
-                "SELECT encode(sha256(convert_to(coalesce(rolpassword, ''), 'UTF8')), 'hex') || rolname FROM pg_authid WHERE rolcanlogin",
-                cancellationToken)).Select(row => (Role: row[64..], row[..64]))
+            Logins: [.. (await ListAsync(LoginsSql, cancellationToken)).Select(row => (Role: row[64..], row[..64]))
                 .Where(login => login.Role != server.Options.User && login.Role != server.Options.ReplicationUser)]);
 
         string[] OfKind(char kind) => [.. objects.Where(row => row[0] == kind).Select(row => row[1..])];

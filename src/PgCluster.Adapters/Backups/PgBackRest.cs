@@ -29,9 +29,11 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
 
     internal bool HasGeneratedConfig => config.ConfigFile.Length == 0;
 
+    /// <summary>A server on a copied disk starts before its agent has read whose stanza this is, so the command tests the host.</summary>
     internal string ArchiveCommand => config.ReadOnly
         ? "true" + OwnCommandMark
-        : $"{AsyncArchiver.Mark}={Quote(server.Options.DataDirectory)} {ShellCommand} archive-push %p{OwnCommandMark}";
+        : $"test \"$(uname -n)\" = {Quote(File.ReadAllText("/proc/sys/kernel/hostname").Trim())} && "
+            + $"{AsyncArchiver.Mark}={Quote(server.Options.DataDirectory)} {ShellCommand} archive-push %p{OwnCommandMark}";
 
     /// <summary>The WAL in a repository that the cluster only reads is another cluster's.</summary>
     internal string RestoreCommand => config.ReadOnly ? "" : $"{ShellCommand} archive-get %f \"%p\"{OwnCommandMark}";
@@ -68,6 +70,14 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
     /// <summary>Runs a short command, and returns its output.</summary>
     internal Task<string> QueryAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
         RunAsync(Command(arguments, "warn"), QueryTimeout, cancellationToken);
+
+    /// <summary>The annotations may contain secrets, so they are neither arguments nor logged.</summary>
+    internal Task AnnotateAsync(int repository, string label, string[] notes, CancellationToken cancellationToken) => RunAsync(
+        Command([$"--repo={repository}", $"--set={label}", "--log-level-file=off", "annotate"], "warn") with
+        {
+            Environment = new Dictionary<string, string?> { ["PGBACKREST_ANNOTATION"] = string.Join(':', notes) },
+        },
+        QueryTimeout, cancellationToken);
 
     /// <summary>The removal of a large backup and its WAL from an object store takes long.</summary>
     internal Task ExpireAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>

@@ -33,13 +33,28 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
     /// <summary>Removes the restored files when the server is disposed; null to remove <see cref="DataDirectory"/>.</summary>
     public Func<Task>? RemoveFiles { get; init; }
 
+    /// <summary>Creates the missing directory of a tablespace that the WAL creates; null to let the recovery fail there.</summary>
+    public Action<string>? CreateTablespace { get; init; }
+
     /// <summary>Starts the server, and returns when it has begun a new timeline at the target.</summary>
     /// <param name="progress">Receives the position of the WAL segment that is being replayed.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.RestoreFailed"/>: the target was not reached.</exception>
     public async Task PromoteAtAsync(RecoveryTarget target, Action<Lsn> progress, CancellationToken cancellationToken)
     {
         var size = (ulong)(await StartAsync(target, pauses: false, cancellationToken)).SegmentBytes;
-        await WaitUntilAsync(() =>
+        while (!await Temporary.WaitUntilAsync(IsPromotedAsync, cancellationToken))
+        {
+            if (CreateTablespace is null || MissingTablespace().Match(Temporary.Log) is not { Success: true, Groups: [_, var missing] }
+                || Path.Exists(missing.Value))
+            {
+                throw Failure();
+            }
+
+            CreateTablespace(missing.Value);
+            await StartAsync(target, pauses: false, cancellationToken);
+        }
+
+        Task<bool> IsPromotedAsync()
         {
             if (LastRestored().Match(Temporary.Log) is { Success: true } match)
             {
@@ -47,7 +62,7 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
             }
 
             return Task.FromResult(Temporary.IsReady);
-        }, cancellationToken);
+        }
     }
 
     /// <summary>Starts or restarts the server as a hot standby, and returns when it has paused at the target.</summary>
@@ -114,7 +129,8 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
         }
 
         var (control, file) = (await ReadControlAsync(cancellationToken), Path.Combine(Temporary.Home, "postgresql.conf"));
-        var settings = new RecoverySettings(server, Version, target, pauses);
+        var configured = server.ConfiguredFor(directory);
+        var settings = new RecoverySettings(configured, BackupVersion.Of(configured, directory), target, pauses);
         Temporary.Write(file, await settings.RenderAsync(Temporary, RestoreCommand, control.Limits, cancellationToken));
         Temporary.Write(Path.Combine(directory, "recovery.signal"), "");
         DurableFile.Delete(Path.Combine(directory, ServerInstance.StandbySignal));
@@ -124,14 +140,6 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
             [string.Create(CultureInfo.InvariantCulture, $"--port={Port}"), .. Access?.Settings.Select(s => $"--{s.Key}={s.Value}") ?? []],
             Access?.Rules ?? [], cancellationToken);
         return control;
-    }
-
-    private async Task WaitUntilAsync(Func<Task<bool>> condition, CancellationToken cancellationToken)
-    {
-        if (!await Temporary.WaitUntilAsync(condition, cancellationToken))
-        {
-            throw Failure();
-        }
     }
 
     private PgClusterException Failure()
@@ -153,6 +161,9 @@ internal sealed partial class RecoveryServer(ServerInstance server, string direc
                 + "and backup.recovery_settings changes the settings of the temporary server",
         };
     }
+
+    [GeneratedRegex("FATAL: .*directory \"(/.+)\" does not exist")]
+    private static partial Regex MissingTablespace();
 
     [GeneratedRegex("restored log file \"([0-9A-F]{24})\"", RegexOptions.RightToLeft)]
     private static partial Regex LastRestored();

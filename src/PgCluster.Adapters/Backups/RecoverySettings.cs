@@ -58,6 +58,9 @@ internal sealed class RecoverySettings(ServerInstance server, BackupVersion vers
         [
             .. Cleared.Select(name => (name, "")), ("ssl", "off"), ("autovacuum", "off"), ("max_logical_replication_workers", "0"),
             ("cluster_name", "temporary"), ("recovery_min_apply_delay", "0"), ("hot_standby", pauses ? "on" : "off"),
+
+            // A postmaster that has loaded any locale does not find those that locale-gen adds later.
+            ("lc_monetary", "C"), ("lc_numeric", "C"), ("lc_time", "C"),
             .. If(major >= 15, "archive_library", ""), .. If(major >= 17, "event_triggers", "off"),
 
             // Background workers run the users' jobs once the recovery has ended. A hot standby needs their slots, so it must never end

@@ -27,12 +27,14 @@ internal sealed class RestorePlaces(ServerInstance server)
 
     private string ListFile => Path.Combine(Data.Work, "places");
 
+    private string CreatedFile => Path.Combine(Data.Work, "created");
+
     /// <summary>Chooses the places for a backup with these tablespaces, the data directory first.</summary>
     internal IReadOnlyList<BackupLocation> Create(string label, IReadOnlyList<BackupLocation> tablespaces)
     {
         var places = BackupLocation.Find(server.Options.DataDirectory, tablespaces);
-        var obstacle = !File.Exists(server.MainConfigFile)
-            ? "the node has no postgresql.conf; create the cluster again, and restore into it"
+        var obstacle = server.MainConfigFile != server.InData("postgresql.conf") && !File.Exists(server.MainConfigFile)
+            ? $"{server.MainConfigFile} is missing, and is not part of a backup; copy it from another node"
             : CopyObstacle.Of(places);
         if (obstacle is not null)
         {
@@ -44,6 +46,24 @@ internal sealed class RestorePlaces(ServerInstance server)
             ListFile, string.Concat(places.Skip(1).Select(place => $"{place.Link}\0{place.Location}\n")), ServerInstance.PrivateFile,
             server.Owner);
         return Read();
+    }
+
+    /// <summary>The replay of CREATE TABLESPACE needs its directory, even if the tablespace is dropped before the target.</summary>
+    internal void CreateTablespace(string location)
+    {
+        try
+        {
+            using var rights = FileSystemIdentity.Of(server.Owner);
+            Directory.CreateDirectory(location);
+            File.AppendAllLines(CreatedFile, [location]);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new PgClusterException(Reason.RestoreFailed, $"the WAL creates a tablespace in {location}, which does not exist", e)
+            {
+                Remedy = $"create that empty directory on {server.Options.NodeName} for the PostgreSQL user, and repeat the command",
+            };
+        }
     }
 
     /// <summary>The data directories, tablespaces and WAL directories that restores have replaced.</summary>
@@ -66,6 +86,7 @@ internal sealed class RestorePlaces(ServerInstance server)
         if (Directory.Exists(Data.Work))
         {
             new BackupSwap(Data, server.Owner).TakeBack();
+            SecretFile.ReadLinesOrNone(CreatedFile).Where(Directory.Exists).Where(IsUnused).ToList().ForEach(Delete);
             Read().Reverse().Select(place => place.Work).Where(Directory.Exists).ToList().ForEach(Delete);
         }
     }
@@ -75,4 +96,8 @@ internal sealed class RestorePlaces(ServerInstance server)
         using var rights = FileSystemIdentity.At(directory, server.Owner);
         Directory.Delete(directory, recursive: true);
     }
+
+    private bool IsUnused(string tablespace) =>
+        !BackupLocation.Find(server.Options.DataDirectory).Exists(place => Posix.IsSameFile(place.Location, tablespace))
+        && Directory.GetFileSystemEntries(tablespace).Length == Directory.GetDirectories(tablespace, "PG_*").Length;
 }

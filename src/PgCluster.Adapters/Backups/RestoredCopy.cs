@@ -2,6 +2,7 @@ using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
@@ -25,6 +26,7 @@ internal sealed class RestoredCopy : IRestoredCopy
         {
             Port = port,
             Access = access,
+            CreateTablespace = places.CreateTablespace,
             RemoveFiles = async () =>
             {
                 await engine.KillLeftoversAsync(places.Data.Work, CancellationToken.None);
@@ -52,6 +54,8 @@ internal sealed class RestoredCopy : IRestoredCopy
     {
         // pg_amcheck creates its extension. An event trigger would see that, and might write to another system.
         var (_, errors) = await Surveyor.InEachDatabaseAsync("UPDATE pg_event_trigger SET evtenabled = 'D'", cancellationToken);
+        var faults = (await TryServingAsync(cancellationToken)).Faults.Where(fault => fault.IsCertain);
+        errors.AddRange(errors.Count > 0 ? [] : ServingRule.DescribeDatabases(faults).Select(finding => finding.Text));
         if (errors.Count > 0)
         {
             throw new PgClusterException(Reason.RestoreFailed, $"the restored server is not usable: {string.Join("; ", errors)}");
@@ -68,6 +72,9 @@ internal sealed class RestoredCopy : IRestoredCopy
             new Dictionary<string, string?> { ["PGOPTIONS"] = $"{OwnSession.Options} -c idle_session_timeout=0{timeouts}" },
             cancellationToken);
     }
+
+    public Task<ServingSurvey> TryServingAsync(CancellationToken cancellationToken) =>
+        ServingTrial.RunOnceAsync(_server, Recovery.Temporary.LoginTo, cancellationToken);
 
     public async Task<DataSurvey> ExamineAsync(CancellationToken cancellationToken)
     {
@@ -129,7 +136,7 @@ internal sealed class RestoredCopy : IRestoredCopy
         };
     }
 
-    /// <summary>The backup has the passwords of its time, or of another cluster. The agents could not log in with those.</summary>
+    /// <summary>The backup has the roles of its time, or of another cluster. The agents could not log in with those.</summary>
     private async Task SetPasswordsAsync(CancellationToken cancellationToken)
     {
         var options = _server.Options;
@@ -140,11 +147,12 @@ internal sealed class RestoredCopy : IRestoredCopy
             var password = (role == options.User ? options.Password : null)
                 ?? PasswordFile.Lookup(options.PassFile, options.Host, options.Port, database, role);
             var statement = await Recovery.QueryAsync(
-                $"SELECT format(CASE WHEN EXISTS (SELECT FROM pg_roles WHERE rolname = '{name}') THEN 'ALTER ROLE %I LOGIN' "
-                    + $"ELSE 'CREATE ROLE %I LOGIN REPLICATION' END, '{name}')",
+                $"SELECT format(CASE WHEN EXISTS (SELECT FROM pg_roles WHERE rolname = '{name}') THEN 'ALTER ROLE %I' "
+                    + $"ELSE 'CREATE ROLE %I' END, '{name}')",
                 cancellationToken);
             var clause = password is null ? "" : $" PASSWORD '{ScramVerifier.Of(password)}'";
-            await Recovery.QueryAsync(statement + clause, cancellationToken);
+            await Recovery.QueryAsync(
+                $"{statement} LOGIN REPLICATION CONNECTION LIMIT -1 VALID UNTIL 'infinity'{clause}", cancellationToken);
         }
     }
 

@@ -35,10 +35,11 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
 
     public async Task<IRestoredCopy> RecoverAsync(RecoveryPlan plan, Action<string> progress, CancellationToken cancellationToken)
     {
-        var access = plan.Purpose is RecoveryPurposes.Restore or RecoveryPurposes.ScriptedTest
-            ? await SideServerAccess.ReadAsync(server, settings, plan.Purpose == RecoveryPurposes.Restore, cancellationToken)
-            : null;
         await RestoreFilesAsync(plan.Backup, progress, cancellationToken);
+        var access = plan.Purpose is RecoveryPurposes.Restore or RecoveryPurposes.ScriptedTest
+            ? await SideServerAccess.ReadAsync(
+                server.ConfiguredFor(_places.Data.Copy), plan.Purpose == RecoveryPurposes.Restore, cancellationToken)
+            : null;
         using var ports = new LoopbackPorts();
         var copy = new RestoredCopy(server, engine, _places, access, access is null ? server.Options.Port : ports.Take());
         try
@@ -113,7 +114,8 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
         {
             await DataDirectoryProcesses.KillAllAsync(server.Options.DataDirectory, server.Time, cancellationToken);
             new BackupSwap(_places.Data, server.Owner).TakeBack();
-            if (_places.PreparedFor == restoreId && Directory.Exists(Path.Combine(ReplacedBy(restoreId), "global")))
+            if (_places.PreparedFor == restoreId && Directory.Exists(ReplacedBy(restoreId))
+                && !Directory.Exists(Path.Combine(_places.Data.Copy, "global")))
             {
                 // The agent was interrupted after the swap.
                 FinishInstallation(restoreId);
@@ -126,13 +128,8 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
                     $"cannot be replaced: the restored copy in {_places.Data.Work} is gone; run Restore-PgCluster again");
             }
 
-            // The copy has the configuration of the server that was backed up.
-            var (places, own) = (_places.Read(), BaseBackup.OwnFiles(_places.Data));
-            server.RememberConfigFile();
-            NodeFiles.Copy(_places.Data.Location, NodeFiles.Find(_places.Data.Location), own, server.Owner);
-            NodeFiles.Restore(own, _places.Data.Copy, server.Owner);
-            settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets, _places.Data.Copy);
-            var replacement = new DataReplacement(places, server.Owner);
+            await ConfigureCopy_NeedsGateAsync(cancellationToken);
+            var replacement = new DataReplacement(_places.Read(), server.Owner);
             replacement.LinkCopy();
             replacement.Swap(RestorePlaces.ReplacedPrefix + restoreId);
             FinishInstallation(restoreId);
@@ -168,6 +165,26 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
 
         found.ForEach(_places.Delete);
         return found;
+    }
+
+    /// <summary>The copy has the configuration of the server that was backed up. It keeps that only if the node has none.</summary>
+    private async Task ConfigureCopy_NeedsGateAsync(CancellationToken cancellationToken)
+    {
+        var data = _places.Data;
+        if (File.Exists(server.MainConfigFile))
+        {
+            server.RememberConfigFile();
+            NodeFiles.Copy(data.Location, NodeFiles.Find(data.Location), BaseBackup.OwnFiles(data), server.Owner);
+            NodeFiles.Restore(BaseBackup.OwnFiles(data), data.Copy, server.Owner);
+        }
+        else
+        {
+            var listens = await server.ConfiguredFor(data.Copy).ReadConfiguredAsync("listen_addresses", cancellationToken);
+            settings.Edit_NeedsGate(conf => ListenAddresses.SetOwn(conf, server.Options, listens ?? "", server.Options.Host), data.Copy);
+            PrivateDirectory.Create(data.Location, server.Owner);
+        }
+
+        settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets, data.Copy);
     }
 
     private string ReplacedBy(string restoreId) => _places.Data.Named(RestorePlaces.ReplacedPrefix + restoreId);

@@ -11,7 +11,7 @@ internal sealed record SideServerAccess(IReadOnlyDictionary<string, string> Sett
 {
     /// <param name="mayReplaceCluster">True for the server of a restore, which keeps its new WAL for the archive.</param>
     internal static async Task<SideServerAccess> ReadAsync(
-        ServerInstance server, ServerSettings settings, bool mayReplaceCluster, CancellationToken cancellationToken)
+        ServerInstance server, bool mayReplaceCluster, CancellationToken cancellationToken)
     {
         var values = new Dictionary<string, string> { ["listen_addresses"] = server.Options.Host };
         if (mayReplaceCluster)
@@ -23,21 +23,21 @@ internal sealed record SideServerAccess(IReadOnlyDictionary<string, string> Sett
             values["wal_keep_size"] = "4GB";
         }
 
-        if (await settings.ReadConfiguredAsync("ssl", cancellationToken) == "on")
+        if (await server.ReadConfiguredAsync("ssl", cancellationToken) == "on")
         {
             values["ssl"] = "on";
             foreach (var name in ConfigurationTrial.TlsFiles)
             {
-                values[name] = await settings.ReadConfiguredAsync(name, cancellationToken) is { } file ? server.InData(file) : "";
+                values[name] = await server.ReadConfiguredAsync(name, cancellationToken) is { } file ? server.InData(file) : "";
             }
         }
 
-        if (await settings.ReadConfiguredAsync("ident_file", cancellationToken) is { } maps && File.Exists(maps))
+        if (await server.ReadConfiguredAsync("ident_file", cancellationToken) is { } maps && File.Exists(maps))
         {
             values["ident_file"] = maps;
         }
 
-        return new(values, await settings.ReadConfiguredAsync("hba_file", cancellationToken) is { } rules
+        return new(values, await server.ReadConfiguredAsync("hba_file", cancellationToken) is { } rules
             ? [.. HbaFile.Relocate(DurableFile.ReadOrEmpty(rules, server.Owner), Path.GetDirectoryName(rules)!)]
             : []);
     }

@@ -23,6 +23,23 @@ internal sealed class StandbyCopy(ServerInstance server, UpstreamConfig upstream
     internal async Task TakeAsync(
         string restoreId, UpstreamAddress node, RestoredServer source, Action<string> progress, CancellationToken cancellationToken)
     {
+        try
+        {
+            await CopyAsync(restoreId, node, source, progress, cancellationToken);
+        }
+        catch (Exception e) when (ServerProbe.IsRefusal(e) || (e is PgClusterException && IsRefusedLogin(e.Message)))
+        {
+            throw new PgClusterException(Reason.InvalidConfiguration, e.Message, e);
+        }
+
+        // pg_basebackup has only its text. The side server writes its messages in English.
+        static bool IsRefusedLogin(string error) => error.Contains(": FATAL: ", StringComparison.Ordinal)
+            && !error.Contains("max_wal_senders", StringComparison.Ordinal);
+    }
+
+    private async Task CopyAsync(
+        string restoreId, UpstreamAddress node, RestoredServer source, Action<string> progress, CancellationToken cancellationToken)
+    {
         var link = (await upstreams.LinkAsync(node, cancellationToken)).AtPort(source.Port);
         var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
         var own = BackupLocation.Find(server.Options.DataDirectory);

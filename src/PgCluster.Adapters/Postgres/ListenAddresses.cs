@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Where a copy of a server listens, when it has nothing but the server's own configuration to go by.</summary>
@@ -25,6 +27,11 @@ internal static class ListenAddresses
     /// </summary>
     internal static bool Excludes(string addresses, string host) => !IsLocalhost(host) && !host.StartsWith('/')
         && addresses.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).All(IsLocalhost);
+
+    /// <summary>Gives the configuration of another node this node's port and addresses.</summary>
+    internal static bool SetOwn(PostgresAutoConf conf, LocalPostgresOptions node, string source, string sourceHost) =>
+        conf.Set("port", node.Port.ToString(CultureInfo.InvariantCulture))
+        | (ForCopy(source, sourceHost, node.Host) is { } addresses && conf.Set("listen_addresses", addresses));
 
     private static bool IsLocalhost(string address) => address is "localhost" or "127.0.0.1" or "::1";
 }

@@ -33,7 +33,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
         var restore = new RestoreCommandOverride(server, db, settings);
         var archive = new ServerArchive(server, db, restore, unreplayed);
         var leftovers = new ServerLeftovers(server, tracker, settings);
-        var managed = new ManagedFileWriter(server, settings);
+        var managed = new ManagedFileWriter(server);
         var process = _process = new PostmasterProcess(server, tracker, db, settings, archive, leftovers, managed);
         var restart = new StandbyRestart(server, db, settings, restore, process);
         var obstacles = new BaseBackupObstacles(server);
@@ -68,7 +68,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
         Inspection = serverInspection;
         Archive = archive;
         Upgrade = new ServerUpgrade(server, db, new(server, settings, restore, leftovers));
-        _trials = new VersionTrials(server, db, settings, upstreamConfig);
+        _trials = new VersionTrials(server, db, upstreamConfig);
     }
 
     public IServerProcess Process => _process;

@@ -41,7 +41,7 @@ internal sealed class RejoinInspection(
 
     private async Task<RejoinNode> InspectNodeAsync(CancellationToken cancellationToken)
     {
-        if (!File.Exists(Path.Combine(server.Options.DataDirectory, "global", "pg_control")))
+        if (new FileInfo(server.InData("global/pg_control")) is not { Exists: true, Length: > 0 })
         {
             return new RejoinNode { HasData = false };
         }

@@ -70,7 +70,7 @@ internal sealed class RestoreCommandOverride(ServerInstance server, ServerSql db
     internal async Task SuspendForStartAsync(CancellationToken cancellationToken)
     {
         if (!server.Options.UpstreamElsewhere && PostgresBinaries.ReadMajor(server.Options.DataDirectory) >= ReloadsRestoreCommand
-            && await settings.ReadConfiguredAsync(RestoreCommand, cancellationToken) is not null)
+            && await server.ReadConfiguredAsync(RestoreCommand, cancellationToken) is not null)
         {
             await settings.EditAndReloadAsync(Suspend, cancellationToken);
         }

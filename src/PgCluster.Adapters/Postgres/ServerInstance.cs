@@ -79,6 +79,10 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
     /// <summary>This node with the programs of another major version, for work beside its own server. It has a gate of its own.</summary>
     internal ServerInstance WithVersion(int major) => new(Options, time, logger) { Major = major };
 
+    /// <summary>This node or, if it has lost its configuration files, the node with those of a restored backup.</summary>
+    internal ServerInstance ConfiguredFor(string copy) =>
+        File.Exists(MainConfigFile) ? this : new(Options with { DataDirectory = copy, ConfigFile = "" }, time, logger);
+
     /// <exception cref="PgClusterException"><see cref="Reason.MissingProgram"/>: the programs are not of <see cref="Major"/>.</exception>
     internal async Task VerifyProgramsAsync(CancellationToken cancellationToken)
     {
@@ -121,6 +125,21 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
     }
 
     internal RejoinTools Tools() => new(Options.NodeName, Options.DataDirectory, FindBinDirectory(), Owner, Time);
+
+    /// <summary>A setting as a stopped server would start with it; null when it is empty, or the configuration has an error.</summary>
+    internal async Task<string?> ReadConfiguredAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Tools().ReadSettingAsync(name, ConfigArguments, cancellationToken) is { Length: > 0 } value
+                ? value
+                : null;
+        }
+        catch (PgClusterException)
+        {
+            return null;
+        }
+    }
 
     internal StartTrial Trial() => new(Options, FindBinDirectory(), FindConfigFile(), Owner, Time);
 

@@ -55,7 +55,7 @@ internal sealed class ServerLeftovers(ServerInstance server, PostmasterTracker t
     /// <summary>Only after a failed start: finding the socket directories takes as long as a start. False when no file was stale.</summary>
     internal async Task<bool> RemoveSocketLocksAsync(CancellationToken cancellationToken)
     {
-        var directories = await settings.ReadConfiguredAsync("unix_socket_directories", cancellationToken);
+        var directories = await server.ReadConfiguredAsync("unix_socket_directories", cancellationToken);
         try
         {
             var removed = directories is null || DataDirectoryProcesses.FindAll(server.Options.DataDirectory).Count > 0 ? []

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Ports;
@@ -57,7 +58,7 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
             var conf = PostgresAutoConf.Parse(text);
             try
             {
-                if (!edit(conf) && !changed)
+                if (!(edit(conf) | (directory is not null && FitTo(conf, PostgresBinaries.ReadMajor(directory)))) && !changed)
                 {
                     return false;
                 }
@@ -112,9 +113,13 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
     internal static void RemoveFrom(string directory) => DurableFile.Delete(Path.Combine(directory, FileName));
 
     /// <summary>Gives a new data directory the node's file.</summary>
-    internal static void CopyTo(string directory, ServerInstance node) => DurableFile.Replace(
-        Path.Combine(directory, FileName), DurableFile.ReadOrEmpty(node.InData(FileName), node.Owner), ServerInstance.PrivateFile,
-        node.Owner, flush: false);
+    internal static void CopyTo(string directory, ServerInstance node)
+    {
+        // Latin-1 preserves every byte.
+        var conf = PostgresAutoConf.Parse(Encoding.Latin1.GetString(new ManagedFile(node.InData(FileName), node.Owner, node.Time).Bytes));
+        FitTo(conf, node.Major);
+        DurableFile.Write(Path.Combine(directory, FileName), Encoding.Latin1.GetBytes($"{conf}"), ServerInstance.PrivateFile, node.Owner);
+    }
 
     internal DateTime ReadWriteTime() => File.GetLastWriteTimeUtc(PathIn(null));
 
@@ -212,20 +217,9 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
         }
     }
 
-    /// <summary>A setting as a stopped server would start with it; null when it is empty, or the configuration has an error.</summary>
-    internal async Task<string?> ReadConfiguredAsync(string name, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await server.Tools().ReadSettingAsync(name, server.ConfigArguments, cancellationToken) is { Length: > 0 } value
-                ? value
-                : null;
-        }
-        catch (PgClusterException)
-        {
-            return null;
-        }
-    }
+    /// <summary>Removes the agent's settings that this version lacks. False if there were none.</summary>
+    private static bool FitTo(PostgresAutoConf conf, int? major) =>
+        major < LogicalSlots.FirstVersion && AgentSettings.SlotSynchronization.Aggregate(false, (any, name) => conf.Remove(name) | any);
 
     private static bool SetAll(PostgresAutoConf conf, IReadOnlyDictionary<string, string> settings) =>
         settings.Aggregate(false, (changed, setting) => conf.Set(setting.Key, setting.Value) | changed);

@@ -116,7 +116,8 @@ internal sealed class StandbySource(
             settings.Edit_NeedsGate(
                 conf => upstreamConfig.SetUpstream(conf, upstream, inForce)
                     | (backup.IsFromRepository && restore.Resume(conf) | fromBackup!.SetRestoreCommand(conf))
-                    | (theirs is var (listens, list) && SetOwnAddress(conf, listens, upstream) | SetOwnList(conf, list, upstream)),
+                    | (theirs is var (listens, list)
+                        && ListenAddresses.SetOwn(conf, server.Options, listens, upstream.Host) | SetOwnList(conf, list, upstream)),
                 clone);
             DurableFile.Delete(Path.Combine(clone, UpstreamConfig.DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
@@ -167,11 +168,6 @@ internal sealed class StandbySource(
             return null;
         }
     }
-
-    private bool SetOwnAddress(PostgresAutoConf conf, string listens, UpstreamAddress upstream) =>
-        conf.Set("port", server.Options.Port.ToString(CultureInfo.InvariantCulture))
-        | (ListenAddresses.ForCopy(listens, upstream.Host, server.Options.Host) is { } addresses
-            && conf.Set("listen_addresses", addresses));
 
     /// <summary>
     /// With the upstream's list, this node would wait for one standby fewer after its promotion. An external manager sets its own.

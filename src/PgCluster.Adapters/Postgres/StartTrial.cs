@@ -28,6 +28,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
 
     private readonly Dictionary<string, string> _values = [];
     private Task<ProgramResult>? _validation;
+    private string[] _overrides = [];
 
     private string MainFile => configFile.Length > 0 ? configFile : Path.Combine(options.DataDirectory, "postgresql.conf");
 
@@ -43,7 +44,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
             ? options.DataDirectory
             : Path.GetDirectoryName(configFile) ?? options.DataDirectory;
         string[] arguments =
-            ["-C", setting, "-D", directory, .. PackagedServer.Arguments(PostgresBinaries.ReadMajor(directory), configFile)];
+            ["-C", setting, "-D", directory, .. PackagedServer.Arguments(PostgresBinaries.ReadMajor(directory), configFile), .. _overrides];
         var command = new ProgramCommand(Path.Combine(binDirectory, "postgres"), arguments)
         {
             Account = owner,
@@ -149,10 +150,14 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
     }
 
     /// <summary>Why these programs would not start with this configuration if the data directory were of their version.</summary>
-    internal async Task<List<string>> FindObstaclesOfVersionAsync(CancellationToken cancellationToken) =>
-        await ValidateAsync(cancellationToken) is { ExitCode: not 0 } rejected
+    /// <param name="altered">A directory with the postgresql.auto.conf that the node would then have.</param>
+    internal async Task<List<string>> FindObstaclesOfVersionAsync(string altered, CancellationToken cancellationToken)
+    {
+        _overrides = [$"--data_directory={altered}"];
+        return await ValidateAsync(cancellationToken) is { ExitCode: not 0 } rejected
             ? [ConfigurationCheck.Summarize(rejected.Error)]
             : await Prerequisites(cancellationToken).FindObstaclesAsync().ToListAsync(cancellationToken);
+    }
 
     private StartPrerequisites Prerequisites(CancellationToken cancellationToken) => new(
         options.DataDirectory, owner, name => ReadValueAsync(name, cancellationToken), () => FindLibraryDirectoryAsync(cancellationToken));

@@ -76,7 +76,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         }
 
         var text = await db.AskIfRunningAsync("SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'", cancellationToken)
-            ?? await settings.ReadConfiguredAsync("primary_conninfo", cancellationToken);
+            ?? await server.ReadConfiguredAsync("primary_conninfo", cancellationToken);
         return text is "" ? null : text;
     }
 

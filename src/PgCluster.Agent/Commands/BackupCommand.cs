@@ -37,7 +37,8 @@ internal static class BackupCommand
     private static Command CreateNew()
     {
         var type = new Option<BackupType>("--type") { Description = "The type of backup. Default: Incremental." };
-        var command = new Command("new", "Takes a backup of the primary.") { type }.WithDryRun();
+        var takeOver = new Option<bool>("--take-over") { Description = "Takes the stanza over from the original of this copied cluster." };
+        var command = new Command("new", "Takes a backup of the primary.") { type, takeOver }.WithDryRun();
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -46,7 +47,7 @@ internal static class BackupCommand
                 return DryRun.Show(parsed, $"take a backup of type {parsed.GetValue(type)} of cluster {cluster.Name}");
             }
 
-            Show(parsed, [await cluster.Backups.BackUpAsync(parsed.GetValue(type), Progress, cancellationToken)]);
+            Show(parsed, [await cluster.Backups.BackUpAsync(parsed.GetValue(type), Progress, cancellationToken, parsed.GetValue(takeOver))]);
             return ExitCodes.Done;
         });
         return command;

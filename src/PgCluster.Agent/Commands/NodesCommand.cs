@@ -26,6 +26,11 @@ internal static class NodesCommand
             else
             {
                 Show(nodes);
+                foreach (var silent in nodes.Where(node => node.State == NodeState.Unreachable))
+                {
+                    Console.Error.WriteLine($"warning: {silent.Name} is unreachable: {silent.Evidence}");
+                }
+
                 if (suspension is not null)
                 {
                     Console.Error.WriteLine($"warning: automatic failover is {suspension}");

@@ -12,14 +12,18 @@ public sealed class BackupPgClusterCommand : ClusterCmdlet
     [Parameter(Position = 0)]
     public BackupType Type { get; set; }
 
+    /// <summary>Takes the stanza over from the cluster of which this one is a copy. That cluster then stops archiving.</summary>
+    [Parameter]
+    public SwitchParameter TakeOver { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var change = $"Take a backup of type {Type} of cluster '{Session.Cluster}'";
+        var change = $"Take a backup of type {Type} of cluster '{Session.Cluster}'{(TakeOver ? ", and take its stanza over" : "")}";
         if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Backup-PgCluster")).Yes)
         {
-            await pipeline.WriteAsync(
-                await Client.Backups.BackUpAsync(Type, new TextProgress(pipeline, $"Backup of {Session.Cluster}"), cancellationToken));
+            var progress = new TextProgress(pipeline, $"Backup of {Session.Cluster}");
+            await pipeline.WriteAsync(await Client.Backups.BackUpAsync(Type, progress, cancellationToken, TakeOver));
         }
     }
 }

@@ -136,7 +136,7 @@ internal sealed class NodeContext : AgentContext
 
     public NodeBackupState BackupState => Work.BackupState;
 
-    public bool OnlyReadsRepository => StanzaRule.IsOnlyRead(Config, Restore);
+    public bool OnlyReadsRepository => StanzaRule.IsOnlyRead(Config, Restore) || BackupState.OtherOwner is not null;
 
     internal override ServingWatch Serving => Work.Serving;
 

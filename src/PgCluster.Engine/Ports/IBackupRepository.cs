@@ -9,7 +9,12 @@ internal interface IBackupRepository
     /// Sets archive_mode, archive_command and restore_command, unless an administrator has set another command. Returns why the running
     /// server could not archive to the repository; null when it could.
     /// </summary>
-    Task<string?> ConfigureServerAsync(CancellationToken cancellationToken);
+    /// <param name="hasOtherOwner">True to keep the WAL on the node, because the stanza is another cluster's.</param>
+    Task<string?> ConfigureServerAsync(bool hasOtherOwner, CancellationToken cancellationToken);
+
+    /// <summary>Stores notes with a backup. The next backup inherits the owner.</summary>
+    /// <param name="manifest">Null to keep the backup's own.</param>
+    Task AnnotateAsync(string label, StanzaOwner owner, ClusterManifest? manifest, CancellationToken cancellationToken);
 
     Task<BackupCatalog> ReadAsync(CatalogDepth depth, CancellationToken cancellationToken);
 

@@ -67,6 +67,9 @@ internal interface IRestoredCopy : IAsyncDisposable
     /// <summary>Surveys the data, and then disables the subscriptions and sets the agents' passwords.</summary>
     Task<DataSurvey> ExamineAsync(CancellationToken cancellationToken);
 
+    /// <summary>Tries what an application would get from the temporary server.</summary>
+    Task<ServingSurvey> TryServingAsync(CancellationToken cancellationToken);
+
     /// <summary>Stops the promoted server, so that the copy can be installed.</summary>
     Task<(int Timeline, string SystemIdentifier)> PrepareAsync(string restoreId, CancellationToken cancellationToken);
 

@@ -28,5 +28,8 @@ internal static class AgentSettings
         "max_connections", "max_locks_per_transaction", "max_prepared_transactions", "max_wal_senders", "max_worker_processes",
     };
 
+    /// <summary>PostgreSQL before <see cref="LogicalSlots.FirstVersion"/> does not start with these.</summary>
+    public static IReadOnlyList<string> SlotSynchronization { get; } = ["synchronized_standby_slots", "sync_replication_slots"];
+
     public static bool MayWrite(string name) => Owned.Contains(name) || Adjusted.Contains(name);
 }

@@ -106,6 +106,9 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>The current or last major upgrade.</summary>
     public const string Upgrade = "/major-upgrade";
 
+    /// <summary>The revision of the cluster directory that was last applied.</summary>
+    public const string DirectoryRevision = "/directory";
+
     public static string SettingsRevision(long number) =>
         SettingsHistory + number.ToString("D10", System.Globalization.CultureInfo.InvariantCulture);
 }

@@ -106,7 +106,8 @@ internal sealed class EtcdService(HostPlan plan)
     {
         await plan.Systemd.ChangeAsync(["stop", Unit], cancellationToken);
         await KeepDataAsync("mv", cancellationToken);
-        await StartAsync(EtcdSettings.WithInitialCluster(Wanted, plan.Order.InitialCluster, exists: true), cancellationToken);
+        var settings = EtcdSettings.Readdress(Wanted, Host);
+        await StartAsync(EtcdSettings.WithInitialCluster(settings, plan.Order.InitialCluster, exists: true), cancellationToken);
     }
 
     private async Task RebuildAsync(CancellationToken cancellationToken)

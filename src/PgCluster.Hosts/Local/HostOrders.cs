@@ -28,6 +28,7 @@ internal static class HostOrders
             var document = new ConfigDocument(order.Config ?? DurableFile.ReadOrEmpty(HostTexts.ConfigFile), HostTexts.ConfigFile);
             var plan = new HostPlan(new(document.Config, order.Name), order, time);
             await FindChangesAsync(plan, cancellationToken);
+            CheckRevision(plan);
             results.Add(new(
                 plan.Checks, [.. plan.Changes.Select(c => c.Text)], order.Task == HostTask.Read ? [.. HostExport.Read(plan)] : [],
                 plan.Changes.Exists(change => change.Name == PackageInstallation.ChangeName)));
@@ -40,9 +41,24 @@ internal static class HostOrders
             {
                 await change.Run(cancellationToken);
             }
+
+            if (order is { IsPreview: false, Task: HostTask.Configure, Revisions: [.., var latest] })
+            {
+                new HostFile(DirectoryRevisions.HostFile, latest + "\n").Write();
+            }
         }
 
         return [.. results];
+    }
+
+    /// <summary>A colleague may have changed the host since the workstation made its plan.</summary>
+    private static void CheckRevision(HostPlan plan)
+    {
+        if (plan.Order is { Task: HostTask.Configure, Revisions: [_, ..] known } && File.Exists(HostTexts.ConfigFile)
+            && DirectoryRevisions.Check(plan.Host.Name, DurableFile.ReadOrEmpty(DirectoryRevisions.HostFile).Trim(), known) is { } outdated)
+        {
+            plan.Checks.Add(outdated);
+        }
     }
 
     private static Task FindChangesAsync(HostPlan plan, CancellationToken token) => plan.Order.Task switch

@@ -39,10 +39,32 @@ internal sealed class PackageInstallation(HostPlan plan)
             (packages, option) = ([.. packages, .. await trial.RunAsync(server, cancellationToken)], "--no-remove");
         }
 
+        var needs = plan.Host.Node is null ? DatabaseNeeds.None : plan.Order.Needs;
+        var locales = new LocaleInstallation(plan);
+        var missing = await locales.FindMissingAsync(needs.Locales, cancellationToken);
+        string[] extensions = [.. plan.InstallsServer ? needs.Packages : [], .. missing.Take(1).Select(_ => HostLocale.Package)];
+        packages = [.. packages, .. await FindOfferedAsync([.. extensions.Except(installed.Keys).Except(packages)], cancellationToken)];
         if (packages.Length > 0)
         {
             plan.Add(ChangeName, $"install {string.Join(", ", packages)}", token => InstallAsync(packages, option, token));
         }
+
+        locales.Plan(missing);
+    }
+
+    /// <summary>Another node may have a package for the files that an administrator has built on this one.</summary>
+    private async Task<IEnumerable<string>> FindOfferedAsync(string[] packages, CancellationToken cancellationToken)
+    {
+        if (packages.Length == 0)
+        {
+            return [];
+        }
+
+        using var trial = new PackageTrial(plan);
+        var offered = (await trial.FindAsync([.. packages.Where(ServerPackages.IsName)], cancellationToken)).Offered.Keys;
+        plan.Checks.AddRange(
+            ServerPackages.CheckOffered(plan.Host.Name, packages.Except(offered)).Select(c => c with { Status = CheckStatus.Warning }));
+        return packages.Intersect(offered);
     }
 
     private async Task CreateUserAsync(CancellationToken cancellationToken)
@@ -56,6 +78,24 @@ internal sealed class PackageInstallation(HostPlan plan)
             new("useradd", ["--system", "--user-group", "--no-create-home", .. options, plan.Host.Account]), cancellationToken);
     }
 
+    /// <summary>DPkg::Lock::Timeout does not apply to the lock of the package lists, which a new cloud host holds for minutes.</summary>
+    private async Task UpdateListsAsync(CancellationToken cancellationToken)
+    {
+        for (var began = plan.Time.GetTimestamp(); ; await Task.Delay(TimeSpan.FromSeconds(2), plan.Time, cancellationToken))
+        {
+            try
+            {
+                await plan.RunAsync(new("apt-get", [.. HostScripts.AptOptions.Split(' '), "update"]), cancellationToken);
+                return;
+            }
+            catch (PgClusterException e)
+                when (e.Message.Contains("Unable to lock", StringComparison.Ordinal) && plan.Time.GetElapsedTime(began).TotalMinutes < 10)
+            {
+                // Another apt is running.
+            }
+        }
+    }
+
     private async Task InstallAsync(string[] packages, string option, CancellationToken cancellationToken)
     {
         new HostFile(NoServerFile, "create_main_cluster = false\n").Write();
@@ -65,7 +105,7 @@ internal sealed class PackageInstallation(HostPlan plan)
         }
 
         await plan.TryAsync(new("dpkg", ["--force-confold", "--configure", "--pending"]), cancellationToken);
-        await plan.RunAsync(new("apt-get", [.. HostScripts.AptOptions.Split(' '), "update"]), cancellationToken);
+        await UpdateListsAsync(cancellationToken);
         await plan.RunAsync(new("apt-get", [.. HostScripts.AptOptions.Split(' '), "install", option, .. packages]), cancellationToken);
     }
 }

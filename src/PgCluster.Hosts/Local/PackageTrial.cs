@@ -13,11 +13,7 @@ internal sealed class PackageTrial(HostPlan plan) : IDisposable
     /// <summary>Adds its checks to the plan, and returns the outdated packages for which the repositories have a recent version.</summary>
     public async Task<IReadOnlyList<string>> RunAsync(ServerPackages packages, CancellationToken cancellationToken)
     {
-        // apt downloads as an unprivileged user only if that user can enter the folder.
-        await plan.RunAsync(new("chmod", ["755", _lists.FullName]), cancellationToken);
-        var update = await plan.TryAsync(new("apt-get", [.. Options, "-qq", "update"]), cancellationToken);
-        var offered = AptOutput.Candidates(
-            await plan.RunAsync(new("apt-cache", [.. Options, "policy", .. packages.Missing, .. packages.Outdated]), cancellationToken));
+        var (offered, update) = await FindAsync([.. packages.Missing, .. packages.Outdated], cancellationToken);
         var upgrades = packages.HasRecentEngine(offered) ? packages.Outdated : [];
 
         // A repository that cannot be reached is only a warning of apt.
@@ -26,6 +22,15 @@ internal sealed class PackageTrial(HostPlan plan) : IDisposable
             : update.ExitCode != 0 ? [Failed("update", update)]
             : await SimulateAsync([.. packages.Missing, .. upgrades], cancellationToken));
         return upgrades;
+    }
+
+    /// <summary>The version of each package that the repositories offer, and the result of reading their lists.</summary>
+    public async Task<(Dictionary<string, string> Offered, ProgramResult Update)> FindAsync(string[] packages, CancellationToken token)
+    {
+        // apt downloads as an unprivileged user only if that user can enter the folder.
+        await plan.RunAsync(new("chmod", ["755", _lists.FullName]), token);
+        var update = await plan.TryAsync(new("apt-get", [.. Options, "-qq", "update"]), token);
+        return (AptOutput.Candidates(await plan.RunAsync(new("apt-cache", [.. Options, "policy", .. packages]), token)), update);
     }
 
     public void Dispose() => _lists.Delete(recursive: true);

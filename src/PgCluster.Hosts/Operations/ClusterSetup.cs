@@ -13,6 +13,10 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
         new ClientLogin(request.Database, HasData ? null : ClusterBlueprint.ApplicationRole, Folder.CaFile))
         + (HasData ? "" : "&passfile=" + string.Join('/', PasswordFile.Split('/').Select(Uri.EscapeDataString)));
 
+    public override IReadOnlyList<PreflightCheck> Warnings => [.. Lost.Warnings, .. base.Warnings];
+
+    private LostConfiguration Lost => field ??= new(Folder, Fleet, Tasks);
+
     private bool HasData => request.Adopt || request.FromBackup;
 
     private HostSurvey[] Nodes => [.. Fleet.Hosts.Take(request.Nodes.Count).Select(host => host.Survey)];
@@ -84,6 +88,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
     {
         var needs = Fleet.NeedsOf(Fleet.RolesOf(host.Name), _blueprint.PostgresVersion == 0 ? null : _blueprint.PostgresVersion);
         var checks = HostChecks.Run(host.Survey, request.Adopt ? needs with { NewServerPort = null } : needs);
+        checks = checks.Concat(IsContinued && Folder.Revisions.Check(host.Name, host.Survey.Revision) is { } outdated ? [outdated] : []);
         return request.Adopt || !IsContinued || Fleet.IsOurs(host) || Nodes.All(node => node.Servers.Count == 0)
             ? checks
             : checks.Append(new("SameCluster", CheckStatus.Failed, $"the cluster is running, and {host.Name} has lost its files",
@@ -109,10 +114,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
                 ? null
                 : new("BackupRepository", CheckStatus.Failed, $"{backup.Repository} {problem}", remedy, Reason.InvalidArgument),
             RepositoryChecks.Passphrase(stanza, Passphrase),
-            request.FromBackup
-                ? new("RestoreSettings", CheckStatus.Warning, "the lost cluster's PostgreSQL settings and access rules are not restored",
-                    "apply your last export with Import-PgClusterSetting before applications connect")
-                : Passphrase.Length > 0 ? RepositoryChecks.KeepPassphrase(Folder.In(BackupDraft.PassphraseFile)) : null,
+            !request.FromBackup && Passphrase.Length > 0 ? RepositoryChecks.KeepPassphrase(Folder.In(BackupDraft.PassphraseFile)) : null,
         ];
     }
 
@@ -127,7 +129,8 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
         AddHostSteps();
         Add("initialize", request.Adopt ? "adopt the running servers without a restart" : "create the primary and its standbys", null,
             InitializeAsync);
-        Add("settings", "size memory and WAL for the hosts", request.Adopt ? [] : null, SizeAsync);
+        Add("settings", request.FromBackup ? "apply the lost cluster's settings and access rules, with its locales and packages"
+            : "size memory and WAL for the hosts", request.Adopt ? [] : null, ConfigureAsync);
         var archives = request.BackupRepository is not null && !Folder.Config.Backup.ReadOnly;
         Add("archive", "start archiving WAL", archives ? null : [], Tasks.EnableArchivingAsync);
         Add("restore", "restore the newest backup and all archived WAL", request.FromBackup ? null : [], RestoreAsync, UnlimitedTimeout);
@@ -164,12 +167,17 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
     }
 
     /// <summary>A repeated run leaves the settings of a cluster that may be in use.</summary>
-    private async Task SizeAsync(CancellationToken cancellationToken)
+    private async Task ConfigureAsync(CancellationToken cancellationToken)
     {
         if (!HasApplication && !await IsRestoredAsync(cancellationToken))
         {
-            await Tasks.SetAsync(
-                ServerSizing.For(Nodes.Min(node => node.MemoryBytes), Nodes.Min(node => node.DiskBytes)), cancellationToken);
+            Fleet.PostgresVersion = _blueprint.PostgresVersion;
+            if (!request.FromBackup || !await Lost.ApplyAsync(cancellationToken))
+            {
+                await Tasks.SetAsync(
+                    ServerSizing.For(Nodes.Min(node => node.MemoryBytes), Nodes.Min(node => node.DiskBytes)), cancellationToken);
+            }
+
             await Tasks.RestartPendingAsync(cancellationToken);
         }
     }
@@ -183,6 +191,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
             async cluster => await IsRestoredAsync(token) ? null : OnlyIfUnused(await cluster.PrepareAsync(restore, null, token)), token);
         await Tasks.WaitAsync(null, UnlimitedTimeout, token);
         await Tasks.UseAsync(cluster => cluster.Backups.CompleteRestoreAsync(token));
+        Lost.Forget();
     }
 
     /// <summary>A cluster that has an application's role, or that has taken these backups itself, may have data.</summary>

@@ -96,6 +96,12 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
             Add("enforce", "enable the authentication of etcd", null, token => Store.UpdateUsersAsync(enforces: true, token));
         }
 
+        // Older agents report nothing before their upgrade.
+        Add("extensions", "install the locales and extension packages that are in use", Fleet.Needs is null ? null : [], async token =>
+        {
+            Fleet.Needs = await Tasks.ReadNeedsAsync(token);
+            await Fleet.InstallNeedsAsync(token);
+        });
         Add("archive", "set archive_timeout, and restart the servers with archive_mode", _startsArchiving ? null : [],
             Tasks.EnableArchivingAsync);
         Add("backup", "take the first backup", _needsBackup ? null : [], Tasks.BackUpAsync, UnlimitedTimeout);

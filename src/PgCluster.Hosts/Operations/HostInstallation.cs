@@ -81,8 +81,8 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
             [.. Directories, .. Server.SeparateConfigFile is { } file ? [file] : (string[])[], ClusterBlueprint.PoolerTemplate];
         var isKnown = node.Host == node.Name && Replaces is null && HostRoles.Find(Folder.Config, Name) is not null;
         var target = (isKnown ? Folder.TargetOf(Name) : null) ?? SshTarget.Parse($"{Name}={node.Host}");
-        _host = await Fleet.SurveyAsync(
-            target, HostFleet.SurveyOf(Folder.Config, paths) + HostScripts.SurveyNewHost(DataDirectory), cancellationToken);
+        var script = HostFleet.SurveyOf(Folder.Config, paths) + HostScripts.SurveyNewHost(DataDirectory, Fleet.Needs?.Packages ?? []);
+        _host = await Fleet.SurveyAsync(target, script, cancellationToken);
         return Pass(_host.Obstacle);
     }
 
@@ -133,7 +133,7 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
     [
         .. HostChecks.Run(_host.Survey, Fleet.NeedsOf(_roles, Server.Version)), .. _departures.SelectMany(Consequences),
         .. _predecessor?.Name == Name ? Consequences(_predecessor) : [],
-        .. _roles.Node is null ? [] : HostChecks.Standby(_host.Survey, _model.Survey),
+        .. _roles.Node is null ? [] : HostChecks.Standby(_host.Survey, _model.Survey).Concat(HostChecks.Databases(_host.Survey, Fleet.Needs)),
         .. _roles.Node is null ? [] : RepositoryChecks.Shared(Folder.Config.Backup, [_model.Survey, _host.Survey]),
         _roles.Node is { } added
             && (added.DataDirectory != DataDirectory || (added.ConfigFile.Length > 0 && DataDirectory != Server.DataDirectory))
@@ -170,7 +170,7 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         AddEach("install", $"install PgCluster and the packages of a {_roles.Kind.ToString().ToLowerInvariant()}", [_host], name =>
             new(HostTask.Install, name, _document.WithEtcd(_members).Text)
             {
-                PostgresVersion = Server.Version, PostgresUserId = _model.Survey.PostgresUserId,
+                PostgresVersion = Server.Version, PostgresUserId = _model.Survey.PostgresUserId, Needs = Fleet.Needs ?? DatabaseNeeds.None,
             });
         AddPredecessorSteps();
         Add("member", $"add {Name} to the cluster's members", Membership is null ? [] : [Name], JoinAsync);
@@ -183,6 +183,8 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         AddRollout(Fleet.Names.Except([Name]));
         Add("stream", $"wait until {Name} has the data and is streaming", node.Wait && _roles.Node is not null ? [Name] : [],
             token => Tasks.WaitAsync([Name], node.Timeout, token), node.Timeout + StepTimeout);
+        Add("serve", $"verify that {Name} can serve the applications", node.Wait && _roles.Node is not null ? [Name] : [],
+            token => Tasks.VerifyServingAsync(Name, token));
         AddDepartureSteps();
         if (node.Wait)
         {

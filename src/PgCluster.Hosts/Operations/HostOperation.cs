@@ -36,6 +36,8 @@ internal abstract class HostOperation : Operation
 
     protected string Why { get; }
 
+    protected virtual bool AppliesDirectory => true;
+
     protected List<PreflightCheck> Checks { get; } = [];
 
     /// <exception cref="PgClusterException">An argument or a file is invalid, or the cluster cannot be read.</exception>
@@ -64,6 +66,8 @@ internal abstract class HostOperation : Operation
             ? Fleet.Names
             : await Store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken);
         Fleet.PostgresVersion = (await Store.ReadStateAsync(cancellationToken)).Cluster?.MajorVersion;
+        Fleet.Needs = await ClusterConnection.OrNullAsync(Tasks.ReadNeedsAsync(cancellationToken));
+        Pass(Folder.Revisions.Check("etcd", await Store.ReadRevisionAsync(cancellationToken)));
         Verification.Before = await ClusterConnection.OrNullAsync(Tasks.UseAsync(cluster => cluster.CheckAsync(cancellationToken)));
         Pass(await Store.CheckLockAsync(cancellationToken) is { } held
             ? held with { Status = CheckStatus.Warning, Remedy = "the hosts are changed when that operation has finished" }
@@ -132,6 +136,11 @@ internal abstract class HostOperation : Operation
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         using var held = Folder.Lock();
+        if (Folder.HasConfig)
+        {
+            Folder.Revisions.Record();
+        }
+
         var report = await base.RunStepsAsync(observer, cancellationToken);
         return report.Error is null ? report : report with
         {
@@ -147,6 +156,7 @@ internal abstract class HostOperation : Operation
         {
             await using var cluster = ClusterConnection.Open(Folder.ConfigFile);
             await cluster.RecordAsync(report);
+            await (AppliesDirectory ? Store.RecordRevisionAsync() : Task.CompletedTask);
         }
     }
 }

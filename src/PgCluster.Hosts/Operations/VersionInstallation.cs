@@ -8,6 +8,8 @@ internal sealed class VersionInstallation(HostRequest request, int version, Time
     /// <summary>The nodes on which the plan installs packages, or would if it were not refused.</summary>
     public IReadOnlyList<string> Pending => [.. _previews.Where(host => host.Value[0].InstallsPackages).Select(host => host.Key)];
 
+    protected override bool AppliesDirectory => false;
+
     /// <summary>False for the files of an exported credential, and for a cluster that was set up manually.</summary>
     public static bool HasDirectory(string? configFile, TimeProvider time) =>
         Path.GetFileName(configFile) == "cluster.toml" && new ClusterFolder(HostRequest.FolderOf(configFile), time).IsManaged;

@@ -64,6 +64,20 @@ internal static class EtcdSettings
         .. Defaults.Concat(restrictsPeers ? [PeerRestriction] : []).ExceptBy(Lines(text).Select(NameOf), NameOf),
     ]);
 
+    /// <summary>Gives the settings this member's name and address. Further URLs of an administrator stay.</summary>
+    public static string Readdress(string text, HostRoles host)
+    {
+        var advertised = Lines(text).LastOrDefault(line => NameOf(line) == "ETCD_INITIAL_ADVERTISE_PEER_URLS")?.Split('=', 2)[^1];
+        var (old, own) = (Uri.TryCreate(advertised?.Trim('"', '\'', ' '), UriKind.Absolute, out var url) ? url.Host : null,
+            host.EtcdMembers[host.Name].Host);
+        return HostTexts.Lines([.. Lines(text).Select(line => NameOf(line) switch
+        {
+            "ETCD_NAME" => $"ETCD_NAME={host.Name}",
+            [.., '_', 'U', 'R', 'L', 'S'] => line.Replace($"//{old}:", $"//{own}:", StringComparison.Ordinal),
+            _ => line,
+        })]);
+    }
+
     /// <summary>Sets what etcd reads when it starts without data.</summary>
     public static string WithInitialCluster(string text, string members, bool exists)
     {

@@ -94,6 +94,21 @@ internal static class HostChecks
         }
     }
 
+    /// <summary>Checks that a new node can get what the databases need.</summary>
+    /// <param name="needs">Null if no agent has reported them.</param>
+    public static IEnumerable<PreflightCheck> Databases(HostSurvey host, DatabaseNeeds? needs) =>
+    [
+        .. ServerPackages.CheckOffered(host.Name, needs?.Packages.Except(host.OfferedPackages) ?? []),
+        needs switch
+        {
+            null => new("HostExtensions", CheckStatus.Warning, "no agent has reported the locales and extensions that are in use",
+                "run Update-PgCluster first"),
+            { Unpackaged: [_, ..] } => new("HostExtensions", CheckStatus.Warning,
+                $"no package provides these libraries: {string.Join(", ", needs.Unpackaged)}", $"install them on {host.Name}"),
+            _ => new("HostExtensions", CheckStatus.Passed, $"{host.Name} gets {string.Join(", ", needs.Packages.Concat(needs.Locales))}"),
+        },
+    ];
+
     public static PreflightCheck NoPackage(HostSurvey host) => new(
         "HostPackages", CheckStatus.Failed, $"this machine has no pgcluster package for {host.Name} ({host.Architecture})",
         $"run ./build.sh pack on {host.Architecture}, and pass the .deb file with -Package", Reason.MissingProgram);
@@ -142,7 +157,8 @@ internal static class HostChecks
         return found.Length == 0
             ? new("HostUnused", CheckStatus.Passed, $"{host.Name} has no conflicting data or services")
             : new("HostUnused", CheckStatus.Failed, $"on {host.Name}, {string.Join(", ", found)}",
-                "remove the conflicting files or services, or use another host; to adopt running servers, use New-PgCluster -Adopt; "
+                "remove the conflicting files or services (an unused instance with pg_dropcluster --stop), or use another host; "
+                    + "to adopt running servers, use New-PgCluster -Adopt; "
                     + "to continue an earlier run, pass its directory as -Path", Reason.ForeignServer);
     }
 }

@@ -38,6 +38,12 @@ internal sealed record HostOrder(HostTask Task, string Name, string? Config)
 
     public long? PostgresUserId { get; init; }
 
+    /// <summary>The locales and extension packages that a node must have.</summary>
+    public DatabaseNeeds Needs { get; init; } = DatabaseNeeds.None;
+
+    /// <summary>The revisions of the cluster directory, oldest first; empty for an order that does not depend on it.</summary>
+    public IReadOnlyList<string> Revisions { get; init; } = [];
+
     /// <summary>The host to admit or to forget.</summary>
     public string Subject { get; init; } = "";
 

@@ -101,6 +101,11 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
 
     public IEnumerable<string> RolesWithMd5Password => _values["md5"];
 
+    /// <summary>The revision of the cluster directory from which the host last took an order; null if it has recorded none.</summary>
+    public string? Revision => Value("revision");
+
+    public IEnumerable<string> OfferedPackages => _values["offer"].Select(offer => offer.Split(' ')[0]);
+
     /// <summary>The upstream version of a package in the host's repositories; null when they lack it.</summary>
     public Version? Offered(string package) => _values["offer"].Select(offer => offer.Split(' ')).Where(words => words[0] == package)
         .Select(words => AptOutput.UpstreamOf(words[^1])).Max();

@@ -40,7 +40,10 @@ internal static partial class RepositoryChecks
             yield return new("RepositoryOwner", isStarted
                 && odd.StanzaOwner == odd.PostgresUserId ? CheckStatus.Passed : CheckStatus.Failed,
                 Invariant($"the repository needs the user postgres with id {id}, which {odd.Name} uses differently"),
-                "give postgres that id with usermod, or replace the host", Reason.InvalidConfiguration);
+                odd.Users[id].FirstOrDefault() is { } other
+                    ? $"give the user {other} another id with usermod, or replace the host"
+                    : "give postgres that id with usermod, or replace the host",
+                Reason.InvalidConfiguration);
         }
     }
 

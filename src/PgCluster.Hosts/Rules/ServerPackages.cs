@@ -64,6 +64,16 @@ internal sealed partial class ServerPackages(IReadOnlyDictionary<string, string>
         }
     }
 
+    /// <summary>Names come from nodes and backups, and apt would read any other text as an option, a pattern or a removal.</summary>
+    public static bool IsName(string package) => PackageName().IsMatch(package);
+
+    /// <param name="lacking">The packages that the databases need, and that the host cannot get.</param>
+    public static IEnumerable<PreflightCheck> CheckOffered(string host, IEnumerable<string> lacking) =>
+        string.Join(", ", lacking) is [_, ..] names
+            ? [Failed(host, $"the databases need {names}, which the repositories of {host} do not offer",
+                "add the package repository that the other nodes use, or install those packages first")]
+            : [];
+
     public static PreflightCheck Failed(string host, string evidence, string remedy) =>
         new(CheckName, CheckStatus.Failed, evidence, remedy, Reason.MissingProgram) { Node = host };
 
@@ -78,6 +88,9 @@ internal sealed partial class ServerPackages(IReadOnlyDictionary<string, string>
     // postgresql-15-cron, postgresql-plpython3-15 and timescaledb-2-postgresql-15, but no debug symbols.
     [GeneratedRegex(@"^(?:postgresql-(?<major>\d+)-.+|postgresql-pl\w+-(?<major>\d+)|.+-postgresql-(?<major>\d+))(?<!-dbg|-dbgsym)$")]
     private static partial Regex Extension();
+
+    [GeneratedRegex(@"^[a-z0-9][a-z0-9.+-]*[a-z0-9]\z")]
+    private static partial Regex PackageName();
 
     [GeneratedRegex(@"^/usr/lib/postgresql/\d\d/bin/?$")]
     private static partial Regex DebianPath();

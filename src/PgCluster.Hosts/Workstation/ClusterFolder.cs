@@ -27,6 +27,8 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
 
     public ClusterAuthorities Authorities { get; } = new(path, time);
 
+    public DirectoryRevisions Revisions => new(this);
+
     /// <summary>The configuration. Like the other drafts, a new value stays in memory until <see cref="Save"/>.</summary>
     public ConfigDocument Document
     {
@@ -80,6 +82,7 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
         _drafts.ToList().ForEach(draft => PrivateFiles.Write(draft.Key, draft.Value));
         _drafts.Clear();
         PrivateFiles.Write(ConfigFile, _saved = Document.Text);
+        Revisions.Record();
     }
 
     public void RenewCertificates()
@@ -142,7 +145,7 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
 
     public static string NewPasswords(IEnumerable<string> roles) => string.Concat(roles.Select(role => $"*:*:*:{role}:{NewSecret()}\n"));
 
-    private IEnumerable<string> Lines(string file) =>
+    public IEnumerable<string> Lines(string file) =>
         Read(file).Split('\n').Select(line => line.Split('#')[0].Trim()).Where(line => line.Length > 0);
 
     private (string Name, CredentialRole) ParseReader(string line) =>

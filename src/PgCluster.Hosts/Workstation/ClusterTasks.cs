@@ -1,3 +1,5 @@
+using PgCluster.Engine.Operations;
+
 namespace PgCluster.Hosts;
 
 /// <summary>The operations of the cluster that run as steps of an operation on hosts. Each does only what is left to do.</summary>
@@ -39,6 +41,23 @@ internal sealed class ClusterTasks(ClusterFolder folder, HostRequest request, Ti
         async cluster => await cluster.PrepareAsync(
             new SettingsRequest { Values = values, NoRestart = true, Why = request.Why, Actor = request.Actor }, token),
         token);
+
+    /// <summary>Merges a settings file. A refusal is final, because only an edit can correct it.</summary>
+    public Task ImportAsync(string text, CancellationToken token) => UseAsync(async cluster =>
+    {
+        var import = await cluster.PrepareAsync(
+            new SettingsRequest { FileText = text, Merge = true, NoRestart = true, Why = request.Why, Actor = request.Actor }, token);
+        return !import.Plan.HasNothingToDo && ErrorOf(await import.RunAsync(null, token)) is { } error ? throw error : import;
+    });
+
+    /// <summary>Null if no node could be tried.</summary>
+    public Task<DatabaseNeeds?> ReadNeedsAsync(CancellationToken token) => UseAsync(async cluster =>
+        (await cluster.TryServingAsync(token)).Nodes.Select(node => node.Serving?.Needs).OfType<DatabaseNeeds>().ToArray() is [_, ..] needs
+            ? DatabaseNeeds.Of(needs)
+            : null);
+
+    public Task<string> VerifyServingAsync(string node, CancellationToken token) =>
+        UseAsync(async cluster => ServingChecks.Require(await cluster.TryServingAsync(token), node));
 
     public Task RestartPendingAsync(CancellationToken token) => RunAsync(
         async cluster =>

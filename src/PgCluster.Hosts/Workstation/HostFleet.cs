@@ -25,6 +25,9 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     /// <summary>The cluster's major version; null while it is unknown.</summary>
     public int? PostgresVersion { get; set; }
 
+    /// <summary>What the databases need on every node; null while it is unknown.</summary>
+    public DatabaseNeeds? Needs { get; set; }
+
     public IReadOnlyList<string> WithoutEtcdData =>
         [.. Hosts.Where(host => !host.Survey.UsedPaths.Contains(EtcdLog(folder.Config.Name))).Select(h => h.Name)];
 
@@ -82,6 +85,8 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     public HostOrder Order(HostTask task, string name) => new(task, name, folder.Document.Text)
     {
         PostgresVersion = PostgresVersion,
+        Needs = Needs ?? DatabaseNeeds.None,
+        Revisions = folder.Revisions.All,
         KeepsStopped = Suspended.Contains(name),
         RestrictsPeers = Hosts.Exists(host => host.Survey.RestrictsEtcdPeers),
         Files = task switch
@@ -103,6 +108,8 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     HostResult[]>> PreviewAsync(Func<string, HostOrder[]> orders, CancellationToken cancellationToken) =>
         Names.Zip(await Task.WhenAll(Hosts.Select(host => host.PreviewAsync(orders(host.Name), cancellationToken)))).ToDictionary();
 
+    public Task InstallNeedsAsync(CancellationToken token) => RunAsync(Nodes, name => Order(HostTask.Install, name), token);
+
     /// <summary>Runs on all the hosts at once.</summary>
     public static Task RunAsync(IEnumerable<ManagedHost> hosts, Func<string, HostOrder> order, CancellationToken cancellationToken) =>
         Task.WhenAll(hosts.Select(host => host.RunAsync([order(host.Name)], cancellationToken)));
@@ -119,6 +126,6 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
             "check the file ssh-targets, and that this directory is not an old copy; "
                 + $"for an empty host, run Add-PgClusterNode {host.Name} -Install",
             Reason.ForeignServer),
-        var other => other ?? HostChecks.Clock(host.Survey),
+        var other => other ?? HostChecks.Clock(host.Survey) ?? folder.Revisions.Check(host.Name, host.Survey.Revision),
     };
 }

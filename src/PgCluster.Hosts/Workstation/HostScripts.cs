@@ -37,6 +37,7 @@ internal static class HostScripts
         echo "architecture=$(dpkg --print-architecture)"
         dpkg-query --show -f '${db:Status-Status} package=${Version}\n' pgcluster 2>/dev/null | sed -n 's/^installed //p'
         echo "package_hash=$(cat {{PackageRecord}} 2>/dev/null)"
+        echo "revision=$(cat {{DirectoryRevisions.HostFile}} 2>/dev/null)"
         awk '/^MemTotal:/ { printf "memory=%.0f\n", $2 * 1024 }' /proc/meminfo
         echo "memory=$(cat /sys/fs/cgroup/memory.max 2>/dev/null)"
         getent passwd | cut -d: -f1,3 | sed 's/^/user=/'
@@ -74,7 +75,7 @@ internal static class HostScripts
         """;
 
     /// <summary>The further lines for a new host. If it has no package lists, they are read into a temporary folder.</summary>
-    public static string SurveyNewHost(string dataDirectory) => $$"""
+    public static string SurveyNewHost(string dataDirectory, params string[] packages) => $$"""
         echo "disk=$(df -B1 --output=size {{Quote(dataDirectory)}} /var/lib/postgresql /var/lib 2>/dev/null | sed -n 2p)"
         lists='-o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache='
         if ! apt-cache $lists show postgresql 2>/dev/null | grep -q '^Filename:'; then
@@ -84,7 +85,8 @@ internal static class HostScripts
             lists="$lists -o Dir::State::Lists=$temporary"
             apt-get -qq $lists update >&2 || true
         fi
-        apt-cache $lists show --no-all-versions '^postgresql-[0-9]+$' '^pgbouncer$' '^etcd-server$' 2>/dev/null |
+        set -- {{string.Join(' ', packages.Where(ServerPackages.IsName))}}
+        apt-cache $lists show --no-all-versions '^postgresql-[0-9]+$' '^pgbouncer$' '^etcd-server$' "$@" 2>/dev/null |
             awk '/^Package:/ { name = $2 } /^Version:/ { print "offer=" name " " $2 }'
         apt-cache $lists depends postgresql 2>/dev/null | sed -n 's/.*Depends: \(postgresql-[0-9]*\)$/default=\1/p'
 

@@ -81,6 +81,13 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
     public Task<ClusterState> ReadStateAsync(CancellationToken cancellationToken) =>
         UseAsync(store => ClusterState.ReadAsync(store, folder.Config, cancellationToken));
 
+    public Task<string?> ReadRevisionAsync(CancellationToken cancellationToken) =>
+        UseAsync(async store => (await store.GetAsync(StoreKeys.DirectoryRevision, cancellationToken))?.Value);
+
+    /// <summary>Some changes, such as a new reader, reach no host.</summary>
+    public Task RecordRevisionAsync() => ClusterConnection.OrNullAsync(UseAsync(store => store.CommitAsync(
+        [], [new StoreOperation.Put(StoreKeys.DirectoryRevision, folder.Revisions.All[^1])], CancellationToken.None)));
+
     public Task<bool> HasBackupAsync(CancellationToken cancellationToken) =>
         UseAsync(async store => (await BackupRecords.ReadAsync(store, cancellationToken)).Status?.Newest is not null);
 

@@ -66,7 +66,8 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
     /// The shell reads a group to its end before it runs it: a script that was cut off does nothing, and no command reads the rest.
     /// </summary>
     private static string Whole(string script) =>
-        $"{{\ncd /\numask 022\nexport LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1\n{script}\n}} </dev/null\n";
+        $"{{\ncd /\numask 022\nunset LANGUAGE\nexport LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1\n"
+        + $"{script}\n}} </dev/null\n";
 
     private static string Cause(ProgramResult result) => string.Join("; ", (result.Error.Trim().Length > 0 ? result.Error : result.Output)
         .Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).TakeLast(5));

@@ -5,7 +5,10 @@ namespace PgCluster.Tests.Simulation.Postgres;
 
 internal sealed class RepositoryPort(ServerAccess access, Repository repository) : IBackupRepository, INodeWal
 {
-    public Task<string?> ConfigureServerAsync(CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+    public Task<string?> ConfigureServerAsync(bool hasOtherOwner, CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+
+    public Task AnnotateAsync(string label, StanzaOwner owner, ClusterManifest? manifest, CancellationToken cancellationToken) =>
+        Task.CompletedTask;
 
     public async Task<BackupCatalog> ReadAsync(CatalogDepth depth, CancellationToken cancellationToken)
     {

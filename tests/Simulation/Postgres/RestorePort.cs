@@ -72,6 +72,8 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
 
         public Task CheckAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 
+        public Task<ServingSurvey> TryServingAsync(CancellationToken cancellationToken) => Task.FromResult(UpkeepPorts.NoApplications);
+
         public Task<DataSurvey> ExamineAsync(CancellationToken cancellationToken) => Task.FromResult(NoObjects);
 
         public async Task<(int Timeline, string SystemIdentifier)> PrepareAsync(string restoreId, CancellationToken cancellationToken)

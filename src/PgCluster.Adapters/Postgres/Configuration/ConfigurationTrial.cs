@@ -10,7 +10,7 @@ namespace PgCluster.Adapters.Postgres;
 /// Tests a revision with this node's own programs, libraries and files. Only a start and a login find every mistake: a missing library in
 /// session_preload_libraries, for example, lets the server start and then refuses every session.
 /// </summary>
-internal sealed partial class ConfigurationTrial(ServerInstance server, ServerSettings settings, ManagedFiles files)
+internal sealed partial class ConfigurationTrial(ServerInstance server, ManagedFiles files)
 {
     private const string AccessErrorSql =
         "SELECT min(line_number || ' ' || coalesce(error, 'invalid rule')) FROM pg_hba_file_rules WHERE type IS NULL";
@@ -28,7 +28,7 @@ internal sealed partial class ConfigurationTrial(ServerInstance server, ServerSe
     {
         try
         {
-            var accessFile = files.Access is null ? null : await settings.ReadConfiguredAsync("hba_file", cancellationToken);
+            var accessFile = files.Access is null ? null : await server.ReadConfiguredAsync("hba_file", cancellationToken);
             if (new[] { server.MainConfigFile, accessFile }.OfType<string>().Select(Path.GetDirectoryName)
                 .FirstOrDefault(directory => !PathAccess.CanWrite(directory!, server.Owner)) is { } closed)
             {
@@ -100,7 +100,7 @@ internal sealed partial class ConfigurationTrial(ServerInstance server, ServerSe
         var (listed, host) =
             (addresses.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries), server.Options.Host);
         if (listed.Intersect(["*", "0.0.0.0", "::", host]).Any()
-            || addresses == await settings.ReadConfiguredAsync("listen_addresses", cancellationToken))
+            || addresses == await server.ReadConfiguredAsync("listen_addresses", cancellationToken))
         {
             return true;
         }

@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Writes pgcluster.conf next to postgresql.conf, the line that includes it, and pg_hba.conf.</summary>
-internal sealed class ManagedFileWriter(ServerInstance server, ServerSettings settings)
+internal sealed class ManagedFileWriter(ServerInstance server)
 {
     private volatile ManagedFiles? _desired;
     private string? _accessFile;
@@ -16,7 +16,9 @@ internal sealed class ManagedFileWriter(ServerInstance server, ServerSettings se
     {
         var (desired, own, main) = (Desired, Read(server.ManagedSettingsFile), Read(server.MainConfigFile));
         var status = new SettingsStatus(own.Revision ?? 0) { EditedFiles = own.IsEdited ? [own.Path] : [] };
-        if (desired is null || (desired.Revision == 0 && own.Revision is null))
+
+        // Files in an emptied data directory would prevent its base backup.
+        if (desired is null || !File.Exists(main.Path) || (desired.Revision == 0 && own.Revision is null))
         {
             return (status, []);
         }
@@ -40,7 +42,7 @@ internal sealed class ManagedFileWriter(ServerInstance server, ServerSettings se
             writes.Add(() => main.Replace(included, mayHoldSecrets: false));
         }
 
-        if ((_accessFile ??= await settings.ReadConfiguredAsync("hba_file", cancellationToken)) is not { } accessFile)
+        if ((_accessFile ??= await server.ReadConfiguredAsync("hba_file", cancellationToken)) is not { } accessFile)
         {
             return (status with { Error = "the PostgreSQL configuration files contain an error; run Test-PgCluster" }, writes);
         }

@@ -72,7 +72,7 @@ internal sealed class ServerConfiguration(
         logins.ReadAsync(excludedRoles, cancellationToken);
 
     public Task<SettingsTrial> TryAsync(ManagedFiles files, CancellationToken cancellationToken) =>
-        new ConfigurationTrial(server, settings, files).RunAsync(cancellationToken);
+        new ConfigurationTrial(server, files).RunAsync(cancellationToken);
 
     public Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken) =>
         settings.ResetAlteredAsync(names, dryRun, cancellationToken);

@@ -13,7 +13,6 @@ internal sealed class ServerRelease(ServerInstance server, PostmasterTracker tra
 {
     private const string SlotSetting = "primary_slot_name";
 
-    private static readonly string[] SlotSynchronization = ["synchronized_standby_slots", "sync_replication_slots"];
     private static readonly string[] Notes =
         [UpstreamConfig.DetachedConnectionFile, ServerSlots.FormerSlotsFile, ConfigFileLocator.NoteFile, .. ArchiveQueue.StateFiles];
 
@@ -21,7 +20,7 @@ internal sealed class ServerRelease(ServerInstance server, PostmasterTracker tra
     {
         try
         {
-            var accessFile = await settings.ReadConfiguredAsync("hba_file", cancellationToken)
+            var accessFile = await server.ReadConfiguredAsync("hba_file", cancellationToken)
                 ?? throw server.Unavailable("cannot be released: its configuration files contain an error");
             using var gate = await server.EnterGateAsync(cancellationToken);
             MoveSettings_NeedsGate(await settings.ReadAsync(cancellationToken));
@@ -48,7 +47,7 @@ internal sealed class ServerRelease(ServerInstance server, PostmasterTracker tra
         {
             var moved = PostgresAutoConf.Parse(ManagedText.HasInclude(main.Bytes) ? ManagedText.Unmarked(managed.Body) : "");
             moved.Remove(SettingPolicy.Revision);
-            foreach (var name in names.Except(SlotSynchronization))
+            foreach (var name in names.Except(AgentSettings.SlotSynchronization))
             {
                 moved.Set(name, name == SlotSetting && SlotName.IsOurs(own.Get(name)!) ? "" : own.Get(name)!);
             }

@@ -16,12 +16,12 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
     /// <param name="configuration">Null for PostgreSQL's defaults, without the settings of ALTER SYSTEM.</param>
     internal async Task CreateAsync(byte[]? configuration, CancellationToken cancellationToken)
     {
-        var data = _temporary.DataDirectory;
         await EmptyDataDirectory.CreateAsync(server, _temporary, Lifetime, cancellationToken);
         DurableFile.Write(ConfigFile, configuration ?? [], ServerInstance.PrivateFile, server.Owner);
-        var alterSystem = configuration is null ? []
-            : new ManagedFile(server.InData(ServerSettings.FileName), server.Owner, server.Time).Bytes;
-        DurableFile.Write(Path.Combine(data, ServerSettings.FileName), alterSystem, ServerInstance.PrivateFile, server.Owner);
+        if (configuration is not null)
+        {
+            ServerSettings.CopyTo(_temporary.DataDirectory, server);
+        }
     }
 
     internal void WriteAccessFile(IEnumerable<string> rules) => _temporary.WriteAccessFile(rules);

@@ -1,3 +1,5 @@
+using System.Text.RegularExpressions;
+using PgCluster.Adapters.Backups;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 using static System.FormattableString;
@@ -6,7 +8,8 @@ namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Runs initdb and pg_upgrade for one pair of data directories, with the node's own configuration.</summary>
 /// <param name="next">The node with the programs of the new version.</param>
-internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, UpgradeSurvey survey, string oldData, string newData)
+internal sealed partial class PgUpgrade(
+    ServerInstance server, ServerInstance next, UpgradeSurvey survey, string oldData, string newData)
 {
     private const string Mark = "PGCLUSTER_UPGRADE";
     private const int FirstWithChecksumsByDefault = 18;
@@ -128,6 +131,18 @@ internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, Upgr
     private static bool IsError(string line) => line.Contains("error: ", StringComparison.OrdinalIgnoreCase)
         || (line.Contains("FATAL: ", StringComparison.Ordinal) && !line.Contains(PostmasterFile.FileName, StringComparison.Ordinal));
 
+    /// <summary>The object at which pg_restore has failed, from its log of one database; null for any other log.</summary>
+    private static string? FindFailedObject(string log) => File.ReadAllText(log) is var text && RestoreError().Match(text) is
+    { Success: true, Groups: [_, var entry, var error] }
+        ? $"could not restore {entry} in database {RestoredDatabase().Match(text).Groups[1]}: {error}"
+        : null;
+
+    [GeneratedRegex(@"from TOC entry \d+; \d+ \d+ (.+) \S*\n.*?ERROR:  (.*)")]
+    private static partial Regex RestoreError();
+
+    [GeneratedRegex("creating DATABASE \"(.*)\"")]
+    private static partial Regex RestoredDatabase();
+
     /// <summary>The details are in files of the new directory, which is about to be removed.</summary>
     private string Explain(ProgramResult result)
     {
@@ -137,7 +152,13 @@ internal sealed class PgUpgrade(ServerInstance server, ServerInstance next, Upgr
             .TakeWhile(line => line is not ("ok" or [.., ' ', 'o', 'k'] or ['-', '-', ..]))
             .Where(line => !line.Contains(newData, StringComparison.Ordinal)
                 && line is not ("Failure, exiting" or "the probable cause of the failure.")).Reverse();
-        var details = (Directory.Exists(logs) ? Directory.GetFiles(logs, "*", SearchOption.AllDirectories) : [])
+        var files = Directory.Exists(logs) ? Directory.GetFiles(logs, "*", SearchOption.AllDirectories) : [];
+        if (files.Where(file => Path.GetExtension(file) == ".log").Select(FindFailedObject).FirstOrDefault(o => o is not null) is { } named)
+        {
+            return named;
+        }
+
+        var details = files
             .SelectMany(file => Path.GetExtension(file) switch
             {
                 ".txt" => File.ReadLines(file),

@@ -13,7 +13,8 @@ internal sealed partial class PlannerStatistics(ServerInstance server, Func<stri
     // The statistics of an empty table would mislead the planner once it is filled. Partitions are analyzed with their parent.
     private const string TablesSql = """
         SELECT oid::regclass::text FROM pg_class
-        WHERE relpersistence <> 't' AND NOT relispartition AND (relkind = 'p' OR relkind IN ('r', 'm') AND pg_relation_size(oid) > 0)
+        WHERE relpersistence <> 't' AND NOT relispartition
+          AND (relkind = 'p' OR relkind IN ('r', 'm') AND (relhassubclass OR pg_relation_size(oid) > 0))
         """;
 
     private readonly ConcurrentQueue<string> _skipped = new();

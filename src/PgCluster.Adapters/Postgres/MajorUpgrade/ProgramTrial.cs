@@ -7,7 +7,7 @@ namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Tests whether this node could run the cluster's data with the programs of another version.</summary>
 /// <param name="next">The node with those programs.</param>
-internal sealed class ProgramTrial(ServerInstance server, ServerInstance next, ServerSql db, ServerSettings settings)
+internal sealed class ProgramTrial(ServerInstance server, ServerInstance next, ServerSql db)
 {
     private static readonly string[] Programs = ["initdb", "pg_upgrade", "pg_dump", "pg_restore", "psql", "pg_basebackup"];
 
@@ -63,7 +63,7 @@ internal sealed class ProgramTrial(ServerInstance server, ServerInstance next, S
     /// <summary>If the configuration is rejected, a server with the defaults still shows which extensions are missing.</summary>
     private async Task<bool> CheckSettingsAsync(UpgradeSurvey? survey, ManagedFiles? managed, CancellationToken cancellationToken)
     {
-        var trial = await new ConfigurationTrial(next, settings, managed ?? new(0, new Dictionary<string, string>(), null, 0))
+        var trial = await new ConfigurationTrial(next, managed ?? new(0, new Dictionary<string, string>(), null, 0))
         {
             OnStarted = session => CheckObjectsAsync(session, survey, isConfigured: true, cancellationToken),
         }.RunAsync(cancellationToken);

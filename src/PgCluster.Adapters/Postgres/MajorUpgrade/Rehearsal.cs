@@ -7,10 +7,9 @@ using static System.FormattableString;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Upgrades a temporary copy of the primary on the same disks, with the same programs and configuration.</summary>
-internal sealed class Rehearsal(
-    ServerInstance server, ServerSettings settings, UpstreamLink primary, UpgradeSurvey survey, RehearsalOrder order) : IAsyncDisposable
+internal sealed class Rehearsal(ServerInstance server, UpstreamLink primary, UpgradeSurvey survey, RehearsalOrder order) : IAsyncDisposable
 {
-    private const string Name = "pgcluster-rehearsal";
+    internal const string Name = "pgcluster-rehearsal";
 
     private readonly ServerInstance _next = server.WithVersion(order.To);
     private readonly List<BackupLocation> _places = PlacesOf(server);
@@ -37,7 +36,7 @@ internal sealed class Rehearsal(
         await CreateOldAsync(cancellationToken);
         await PgUpgrade.InitializeAsync(_next, survey, NewData, null, cancellationToken);
         await UpgradeDirectory.FlushAsync(server, _places, cancellationToken);
-        var access = order.KeepsServer ? await SideServerAccess.ReadAsync(server, settings, false, cancellationToken) : null;
+        var access = order.KeepsServer ? await SideServerAccess.ReadAsync(server, false, cancellationToken) : null;
 
         var began = server.Time.GetTimestamp();
         await new PgUpgrade(server, _next, survey, OldData, NewData).LinkAsync(cancellationToken);
@@ -59,9 +58,9 @@ internal sealed class Rehearsal(
             await new PlannerStatistics(server, _upgraded.LoginTo).CollectAsync(isCoarse: true, cancellationToken);
         }
 
-        return new(
-            (server.Time.GetElapsedTime(began) + unpacking).TotalSeconds,
-            order.KeepsServer ? new(server.Options.NodeName, server.Options.Host, port) : null);
+        var duration = server.Time.GetElapsedTime(began) + unpacking;
+        await VerifyServingAsync(_upgraded, cancellationToken);
+        return new(duration.TotalSeconds, order.KeepsServer ? new(server.Options.NodeName, server.Options.Host, port) : null);
     }
 
     public async ValueTask DisposeAsync()
@@ -84,8 +83,9 @@ internal sealed class Rehearsal(
         await (order.WithData ? CopyDataAsync(cancellationToken)
             : PgUpgrade.InitializeAsync(server, survey, OldData, null, cancellationToken));
         await using var old = new TemporaryServer(server, "rehearsal", OldData) { User = survey.Superuser };
-        await PgUpgrade.StartAsync(old, server, ["--fsync=off", "--autovacuum=off"], [], cancellationToken);
-        await (order.WithData ? Task.CompletedTask : CopySchemaAsync(old, cancellationToken));
+        await PgUpgrade.StartAsync(old, server, ["--fsync=off", order.WithData ? "--autovacuum=off" : "-b"], [], cancellationToken);
+        var catalogs = new CatalogCopy(server, ToolsFor(server, _places[0]), Path.Combine(_places[0].Work, "schema.sql"));
+        await (order.WithData ? Task.CompletedTask : catalogs.RunAsync(primary, old, cancellationToken));
         await old.StopAsync(cancellationToken);
     }
 
@@ -115,46 +115,15 @@ internal sealed class Rehearsal(
         await copying;
     }
 
-    private async Task CopySchemaAsync(TemporaryServer old, CancellationToken cancellationToken)
+    /// <summary>pg_upgrade loads the libraries, but neither calls an extension nor opens the files of a dictionary.</summary>
+    private async Task VerifyServingAsync(TemporaryServer upgraded, CancellationToken cancellationToken)
     {
-        var (tools, dump) = (ToolsFor(server, _places[0]), Path.Combine(_places[0].Work, "schema.sql"));
-        var (source, environment) = primary.SuperuserArguments(Name);
-        await tools.RunAsync(
-            "pg_dumpall",
-            [
-                $"--dbname={source}", $"--file={dump}", "--schema-only", "--no-tablespaces", "--no-subscriptions", "--no-sync",
-                "--no-password", "--lock-wait-timeout=60000",
-
-                // This encoding converts nothing. A conversion would change the names of databases that have another encoding.
-                "--encoding=SQL_ASCII",
-            ],
-            environment, cancellationToken);
-
-        // The dump also creates the role that initdb has created, so psql must continue after an error.
-        List<string> errors = [];
-        Task loading = tools.RunAsync(
-            "psql",
-            [
-                $"--host={old.Home}", Invariant($"--port={old.LoginTo("").Port}"), $"--username={survey.Superuser}", "--dbname=template1",
-                $"--file={dump}", "--no-psqlrc", "--quiet", "--set=VERBOSITY=terse",
-            ],
-            new Dictionary<string, string?> { ["PGOPTIONS"] = $"{OwnSession.Options} -c lc_messages=C" }, cancellationToken,
-            takeErrorLine: line =>
-            {
-                errors.AddRange(line.Split(["ERROR:  ", "FATAL:  "], 2, StringSplitOptions.None).Skip(1)
-                    .Except([$"role \"{survey.Superuser}\" already exists"]));
-                return false;
-            });
-        await loading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await (errors is not [var first, ..] ? loading : throw server.Unavailable(
-            $"has a schema whose dump cannot be restored: {first}", remedy: "correct or rename that object, or rehearse with -WithData"));
-
-        foreach (var database in survey.Databases.Where(database => database.LargeObjects > 0))
+        var faults = (await ServingTrial.RunOnceAsync(_next, upgraded.LoginTo, cancellationToken)).Faults.Where(f => f.IsCertain).ToList();
+        var present = faults.Count == 0 ? []
+            : (await ServingTrial.RunOnceAsync(server, name => server.Options with { Database = name }, cancellationToken)).Faults;
+        if (ServingRule.DescribeDatabases(faults.Where(fault => !fault.IsAmong(present))).FirstOrDefault().Text is { } text)
         {
-            // pg_upgrade restores each large object's metadata, which can take longer than everything else.
-            await using var session = await old.OpenAsync(database.Name, cancellationToken);
-            await PostgresConnection.ScalarAsync(
-                session, Invariant($"SELECT count(lo_create(0)) FROM generate_series(1, {database.LargeObjects})"), cancellationToken);
+            throw server.Unavailable($"could not serve its applications with version {order.To}: {text}; install that on every node");
         }
     }
 }

@@ -4,7 +4,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Runs the tests of another version on this node, and owns its one rehearsal.</summary>
-internal sealed class VersionTrials(ServerInstance server, ServerSql db, ServerSettings settings, UpstreamConfig upstreams)
+internal sealed class VersionTrials(ServerInstance server, ServerSql db, UpstreamConfig upstreams)
     : IVersionTrials, IAsyncDisposable
 {
     private static readonly TimeSpan FirstLease = TimeSpan.FromMinutes(2);
@@ -21,7 +21,7 @@ internal sealed class VersionTrials(ServerInstance server, ServerSql db, ServerS
         VersionTrial? trial = null;
         await server.TryAsync(
             $"could not test version {version}",
-            async () => trial = await new ProgramTrial(server, next, db, settings).RunAsync(survey, managed, cancellationToken));
+            async () => trial = await new ProgramTrial(server, next, db).RunAsync(survey, managed, cancellationToken));
         return trial!;
     }
 
@@ -29,7 +29,7 @@ internal sealed class VersionTrials(ServerInstance server, ServerSql db, ServerS
     {
         var survey = await SurveyAsync(cancellationToken);
         var primary = await upstreams.LinkAsync(new(server.Options.NodeName, server.Options.Host, server.Options.Port), cancellationToken);
-        var rehearsal = new Rehearsal(server, settings, primary, survey, order);
+        var rehearsal = new Rehearsal(server, primary, survey, order);
         if (!await _idle.WaitAsync(TimeSpan.Zero, cancellationToken))
         {
             throw new PgClusterException(Reason.LockHeld, $"another rehearsal is running on {server.Options.NodeName}")

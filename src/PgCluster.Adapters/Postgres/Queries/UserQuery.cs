@@ -13,11 +13,13 @@ internal static class UserQuery
     public static async Task RunAsync(NodeConfig node, PostgresConfig config, QueryRequest request, CancellationToken cancellationToken)
     {
         var statements = SqlScript.Parse(request.Sql, request.Parameters);
+        var isLoggedIn = false;
         try
         {
             await using var source = new NpgsqlSlimDataSourceBuilder(SettingsFor(node, config, request).ConnectionString)
                 .EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
             await using var connection = await source.OpenConnectionAsync(cancellationToken);
+            isLoggedIn = true;
             connection.Notice += (_, e) => request.Notify($"{node.Name}: {e.Notice.MessageText}", e.Notice.InvariantSeverity == "WARNING");
             foreach (var statement in statements)
             {
@@ -35,7 +37,14 @@ internal static class UserQuery
             var reason = e is NpgsqlException { IsTransient: true } and not PostgresException or SocketException
                 ? Reason.PostgresUnavailable
                 : Reason.QueryFailed;
-            throw new PgClusterException(reason, $"the query failed on {node.Name}: {DriverError.Describe(e)}", e) { Target = node.Name };
+            var login = config.PasswordFile.Length > 0
+                ? $"$env:PGUSER = '{config.User}' and $env:PGPASSFILE = '{config.PasswordFile}'"
+                : "PGUSER and PGPASSFILE";
+            var hint = !isLoggedIn && request.User is null && ServerProbe.IsRefusal(e) ? $"; pass -Credential, or set {login}" : "";
+            throw new PgClusterException(reason, $"the query failed on {node.Name}: {DriverError.Describe(e)}{hint}", e)
+            {
+                Target = node.Name,
+            };
         }
     }
 

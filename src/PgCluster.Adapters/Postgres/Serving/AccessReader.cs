@@ -91,7 +91,7 @@ internal sealed class AccessReader(ServerInstance server, PostgresConnection con
             FROM pg_roles r JOIN groups ON role = r.oid),
           'databases', (
             SELECT json_object_agg(datname, json_build_object(
-              'allows_connections', datallowconn AND datconnlimit <> -2,
+              'allows_connections', datallowconn AND datconnlimit <> -2, 'is_invalid', datconnlimit = -2,
               'free_connections', CASE WHEN datconnlimit >= 0 THEN datconnlimit - (SELECT count(*) FROM sessions WHERE datid = d.oid) END,
               'grantees', CASE WHEN NOT has_database_privilege('public', d.oid, 'CONNECT') THEN ARRAY (
                 SELECT pg_get_userbyid(CASE WHEN pg_get_userbyid(grantee) = 'pg_database_owner' THEN datdba ELSE grantee END)

@@ -11,10 +11,11 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
 
     public async Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken)
     {
-        var survey = (await new WalCollector(node).SurveyAsync(cancellationToken)).Survey;
+        await recovery.RetryServingAsync(cancellationToken);
+        var (survey, catalog, _) = await new WalCollector(node).SurveyAsync(cancellationToken);
         var (data, error) = await PointInTimeRecovery.SurveyCurrentAsync(node, cancellationToken);
         var findings = data is null ? [RestoreFindings.Unknown(error)] : RestoreFindings.OfCurrent(data);
-        return survey with { Checks = [.. survey.Checks!, .. findings] };
+        return survey with { Checks = [.. survey.Checks!, .. findings], Manifest = catalog.Manifest };
     }
 
     public Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken) => Task.FromResult(node.Backups.Wal.List());
@@ -100,7 +101,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
         {
             ReplacedTimeline = state.Cluster?.IsForeign(system) == true || node.OnlyReadsRepository ? null : state.LastLeader?.Timeline,
             Supersedes = newest == system ? null : newest,
-            CopyOf = node.OnlyReadsRepository ? StanzaRule.AddressOf(node.Config) : null,
+            CopyOf = StanzaRule.IsOnlyRead(node.Config, node.Restore) ? StanzaRule.AddressOf(node.Config) : null,
             HadLeader = (state.Leader?.Node ?? node.Self.Name) != node.Self.Name ? true : null,
             IsInPlace = recovery.IsInPlace ? true : null,
         };
@@ -125,6 +126,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
 
         // The record of an upgrade would apply again after a later restore of its system, and would prevent that installation.
         StoreOperation[] obsolete = cluster.IsForeign(record.SystemIdentifier) ? [new StoreOperation.Delete(StoreKeys.Upgrade)] : [];
+        var backup = new BackupRequest(record.Id, BackupType.Full) { TakesOver = cluster.IsForeign(record.SystemIdentifier) };
 
         // From here on the outcome may be unknown, and a committed restore needs the files.
         copy.Keep();
@@ -138,7 +140,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
                 new StoreOperation.Put(StoreKeys.Cluster, (identity with { Incarnation = cluster.NextIncarnation }).ToJson()),
                 node.OnlyReadsRepository
                     ? new StoreOperation.Delete(StoreKeys.BackupRequest)
-                    : new StoreOperation.Put(StoreKeys.BackupRequest, new BackupRequest(record.Id, BackupType.Full).ToJson()),
+                    : new StoreOperation.Put(StoreKeys.BackupRequest, backup.ToJson()),
                 .. obsolete,
             ],
             CancellationToken.None);

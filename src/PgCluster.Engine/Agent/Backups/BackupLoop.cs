@@ -10,6 +10,9 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery)
 {
+    private const string OtherOwnerRemedy =
+        "for a copy, set backup.read_only or backup.stanza; if that cluster no longer runs, use Backup-PgCluster -TakeOver";
+
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
 
     private readonly LeaderBackups _leader = new(node);
@@ -65,12 +68,12 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
     {
         var records = await BackupRecords.ReadAsync(node.Store, cancellationToken);
         node.Work.BackupStatus = records.Status;
-        var interval = node.BackupState.Problem is null ? BackupHealth.SurveyInterval : RetryInterval;
-        if (_checked.Postmaster != server.PostmasterPid || node.Time.GetElapsedTime(_checked.At) > interval
-            || (records.Request is not null && server.Role == NodeRole.Primary))
+        var interval = node.BackupState is { Problem: null, OtherOwner: null } ? BackupHealth.SurveyInterval : RetryInterval;
+        var isDue = _checked.Postmaster != server.PostmasterPid || node.Time.GetElapsedTime(_checked.At) > interval;
+        if (isDue || (records.Request is not null && server.Role == NodeRole.Primary))
         {
             await recovery.RemoveLeftoversAsync(cancellationToken);
-            var problem = await FindProblemAsync(server, records.Status, cancellationToken);
+            var problem = await FindProblemAsync(server, records, isDue || interval == RetryInterval, cancellationToken);
 
             // A rejoin or a failover can disturb the check, so the next round confirms a new problem.
             _checked = problem is not null && node.BackupState.Problem is null ? default : (server.PostmasterPid, node.Time.GetTimestamp());
@@ -116,20 +119,30 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
     }
 
     /// <summary>A standby also reads the repository, because it must be able to archive after its promotion.</summary>
-    private async Task<string?> FindProblemAsync(PostgresStatus server, BackupStatus? status, CancellationToken cancellationToken)
+    private async Task<string?> FindProblemAsync(
+        PostgresStatus server, BackupRecords records, bool readsRepository, CancellationToken cancellationToken)
     {
-        if (node.OnlyReadsRepository && !node.Config.Backup.ReadOnly)
+        if (StanzaRule.IsOnlyRead(node.Config, node.Restore) && !node.Config.Backup.ReadOnly)
         {
             return $"the cluster is a copy, and the stanza {node.Restore?.CopyOf} is the original's; set backup.read_only or backup.stanza";
         }
 
         try
         {
-            return await node.Backups.Repository.ConfigureServerAsync(cancellationToken)
-                ?? (server.Role == NodeRole.Standby && status?.Newest is not null
-                    && await node.Backups.Repository.ReadAsync(CatalogDepth.Backups, cancellationToken) is { Backups.Count: 0 }
-                    ? "its repository lacks the backups that the leader sees; all nodes must share one repository"
-                    : null);
+            var catalog = readsRepository && !node.Config.Backup.ReadOnly
+                ? await node.Backups.Repository.ReadAsync(CatalogDepth.Backups, cancellationToken)
+                : null;
+            var owner = records.Request is { TakesOver: true } ? null : catalog?.Owner;
+            var isOwn = await new StanzaNotes(node).VerifyOwnerAsync(catalog?.SystemIdentifier, owner, cancellationToken);
+            var problem = await node.Backups.Repository.ConfigureServerAsync(!isOwn, cancellationToken);
+            if (!isOwn)
+            {
+                return $"the stanza belongs to the cluster at {node.BackupState.OtherOwner}; {problem ?? OtherOwnerRemedy}";
+            }
+
+            return problem ?? (server.Role == NodeRole.Standby && records.Status?.Newest is not null && catalog is { Backups.Count: 0 }
+                ? "its repository lacks the backups that the leader sees; all nodes must share one repository"
+                : null);
         }
         catch (PgClusterException e)
         {

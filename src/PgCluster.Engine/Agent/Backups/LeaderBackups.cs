@@ -10,6 +10,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
 
     private readonly BackupExpiry _expiry = new(node);
+    private readonly StanzaNotes _notes = new(node);
     private (BackupSurvey? Survey, string? Term, string? System, long At) _last;
 
     public async Task RunAsync(PostgresStatus server, BackupRecords records, CancellationToken cancellationToken)
@@ -20,11 +21,20 @@ internal sealed partial class LeaderBackups(NodeContext node)
         if (!hasExpired && request is null && Due(records.Status) is null
             && _last.Term == term && _last.System == server.SystemIdentifier && node.Time.GetElapsedTime(_last.At) < interval)
         {
+            await (_notes.IsDue ? _notes.UpdateAsync(_last.Survey, isFresh: false, cancellationToken) : Task.CompletedTask);
             return;
         }
 
         using var leading = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, node.Lease.Token);
+        await (request is { TakesOver: true } ? _notes.TakeOverAsync(leading.Token) : Task.CompletedTask);
         var status = await SurveyAsync(server, records.Status, request is not null, leading.Token);
+        if (!await _notes.VerifyOwnerAsync(_last.Survey?.SystemIdentifier, _last.Survey?.Owner, leading.Token))
+        {
+            var refusal = request is null ? null : new BackupFailure(node.Time.GetUtcNow(), "another cluster owns the stanza", request.Id);
+            await PublishAsync(status with { Failure = refusal }, request, leading.Token);
+            return;
+        }
+
         var isTaken = request is not null && _last.Survey?.Backups.Any(backup => backup.RequestId == request.Id) == true;
         if (!isTaken && (request?.Type ?? Due(status)) is { } type)
         {
@@ -43,6 +53,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
                 : status with { Failure = new(node.Time.GetUtcNow(), error, request?.Id) };
         }
 
+        await _notes.UpdateAsync(_last.Survey, isFresh: true, leading.Token);
         await PublishAsync(status, request, leading.Token);
     }
 

@@ -74,6 +74,18 @@ internal sealed partial class NodeRecovery(LongWork owner)
             ? json.AsMemory(offset, Math.Min(PageBytes, json.Length - offset))
             : throw new PgClusterException(Reason.PlanStale, $"{Node.Self.Name} no longer has the result of the search");
 
+    /// <summary>Tries the side server of a restore again, because an operator may have corrected its host since.</summary>
+    public Task RetryServingAsync(CancellationToken cancellationToken) => _state?.Server is null ? Task.CompletedTask : ExclusivelyAsync(
+        async () =>
+        {
+            if (_state is { Server: not null, Order.Purpose: RecoveryPurposes.Restore })
+            {
+                await PointInTimeRecovery.TryServingAsync(Node, _copy!, cancellationToken);
+                ReportFinished();
+            }
+        },
+        cancellationToken);
+
     /// <summary>Passes the side server of a restore to <paramref name="use"/>, and disposes it afterwards.</summary>
     public Task ConsumeAsync(string id, Func<IRestoredCopy, Task> use, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
     {

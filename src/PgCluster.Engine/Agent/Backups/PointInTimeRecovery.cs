@@ -32,6 +32,16 @@ internal sealed class PointInTimeRecovery(LongWork owner, RecoveryOrder order, A
         }
     }
 
+    /// <summary>Tries the restored server as an application would, and replaces the checks that follow from that.</summary>
+    public static async Task TryServingAsync(NodeContext node, IRestoredCopy copy, CancellationToken cancellationToken)
+    {
+        var data = await copy.TryServingAsync(cancellationToken);
+        var own = node.Serving.TryAsync(node, data.Faults.Count > 0 ? TrialScope.All : TrialScope.None, cancellationToken);
+        await ((Task)own).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var checks = RestoreFindings.WithTrial(copy.Server.Checks, data, own.IsCompletedSuccessfully ? await own : null);
+        copy.Server = copy.Server with { Checks = [.. checks] };
+    }
+
     /// <summary>A test proves the repository, so it uses no other WAL.</summary>
     public async Task<RepositoryView> SurveyAsync()
     {
@@ -67,6 +77,7 @@ internal sealed class PointInTimeRecovery(LongWork owner, RecoveryOrder order, A
             PreflightCheck[] checks =
                 [.. RestoreFindings.OfRestored(await copy.ExamineAsync(cancellationToken), current), .. await CheckSourceAsync(view)];
             copy.Server = copy.Server with { Checks = checks };
+            await TryServingAsync(Node, copy, cancellationToken);
             return copy;
         }
         catch

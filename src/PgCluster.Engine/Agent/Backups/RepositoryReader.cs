@@ -22,13 +22,13 @@ internal static class RepositoryReader
         if (server is not { State: NodeState.Running } || server.SystemIdentifier != catalog.SystemIdentifier || node.OnlyReadsRepository
             || node.Status?.Timeline != server.Timeline || node.Restore?.Replaces(server) == true)
         {
-            return new(RestorableRanges.Survey(catalog, null, null) with { KnowsCluster = isKnown }, catalog, wal);
+            return new(RestorableRanges.Survey(catalog, null, null) with { KnowsCluster = isKnown, Owner = catalog.Owner }, catalog, wal);
         }
 
         var live = repository.ReadLocalHistory(server.Timeline);
         var survey = RestorableRanges.Survey(catalog, live, server.Archive?.Position) with
         {
-            IsLive = server.Role == NodeRole.Primary, KnowsCluster = isKnown,
+            IsLive = server.Role == NodeRole.Primary, KnowsCluster = isKnown, Owner = catalog.Owner,
         };
         if (survey.Ranges is [.., { IsCurrent: true, Backups: [.., var newest] }]
             && await repository.FindNewTablespaceAsync(newest, cancellationToken) is { } location)

@@ -22,7 +22,8 @@ internal sealed class ClusterBackups(ClusterScope cluster)
         await cluster.Peers.Backups(NodeOf(await ObserveAsync(cancellationToken)).Name).SurveyAsync(cancellationToken);
 
     /// <summary>Asks the leader for a backup, and waits for it. Cancellation withdraws the request.</summary>
-    public async Task<ClusterBackup> BackUpAsync(BackupType type, IProgress<string>? progress, CancellationToken cancellationToken)
+    public async Task<ClusterBackup> BackUpAsync(
+        BackupType type, IProgress<string>? progress, CancellationToken cancellationToken, bool takesOver = false)
     {
         var view = await ObserveAsync(cancellationToken);
         if (view.Nodes.FirstOrDefault(node => node.Name == view.Leader?.Node) is { Postgres: not null, Backup: null })
@@ -30,8 +31,8 @@ internal sealed class ClusterBackups(ClusterScope cluster)
             throw NoRepository(view);
         }
 
-        RequireWritable(view);
-        var request = new BackupRequest(NewId(), type);
+        RequireWritable(view with { Nodes = [.. view.Nodes.Where(node => !takesOver || node.Backup?.OtherOwner is null)] });
+        var request = new BackupRequest(NewId(), type) { TakesOver = takesOver };
         try
         {
             var isQueued = false;
@@ -161,9 +162,21 @@ internal sealed class ClusterBackups(ClusterScope cluster)
         return removal;
     }
 
+    /// <summary>Null if no backup has one.</summary>
+    public async Task<ClusterManifest?> ReadManifestAsync(CancellationToken cancellationToken)
+    {
+        var node = NodeOf(await ObserveAsync(cancellationToken));
+        return (await cluster.Peers.Backups(node.Name).SurveyForRestoreAsync(cancellationToken)).Manifest;
+    }
+
     private static void RequireWritable(ClusterView view)
     {
-        if (view.Nodes.Any(node => node.Backup?.IsReadOnly == true))
+        if (view.Primary?.Backup is { OtherOwner: { } owner, Problem: var problem })
+        {
+            throw new PgClusterException(Reason.InvalidConfiguration, problem ?? $"the stanza belongs to the cluster at {owner}");
+        }
+
+        if (view.Nodes.Any(node => node.Backup is { IsReadOnly: true, OtherOwner: null }))
         {
             throw new PgClusterException(Reason.InvalidConfiguration, $"cluster {view.Cluster} has backup.read_only set")
             {

@@ -73,6 +73,10 @@ internal static class RestoreChecks
 
     public static bool IsStopped(NodeObservation node) => node is { Node.Suspended: not null, Postgres.PostmasterPid: 0 };
 
+    /// <summary>An agent does not replace files that it cannot identify, so the restore repairs such a node.</summary>
+    public static bool IsDamaged(NodeObservation node) =>
+        node.Postgres is { SystemIdentifier: null, PostmasterPid: 0, PortTaken: false, Data: not DataDirectoryState.Empty };
+
     /// <summary>The nodes that get a base backup as soon as this primary has replaced the cluster's data.</summary>
     public static string[] StandbysOf(ClusterView view, string primary) =>
     [
@@ -115,6 +119,12 @@ internal static class RestoreChecks
             yield return new("RestoreSlots", CheckStatus.Warning,
                 $"these logical slots are lost, and their consumers keep the discarded changes: {FailoverSideEffects.Listed(slots)}",
                 "create the slots again, and resynchronize their consumers") { Objects = slots };
+        }
+
+        foreach (var node in view.Nodes.Where(IsDamaged))
+        {
+            yield return new("RestoreAgents", CheckStatus.Warning, $"the data directory of {node.Name} is damaged: {node.Node.Evidence}",
+                "the restore replaces it, and keeps its files beside the new one");
         }
 
         if (restorer.Backup?.IsReadOnly != true && restorer.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier)

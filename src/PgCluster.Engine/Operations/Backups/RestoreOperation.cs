@@ -85,7 +85,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         }
 
         var standbys = RestoreChecks.StandbysOf(view, node);
-        var copies = new StandbyCopies(Cluster, Plan.Id, order.IsInPlace ? [] : standbys);
+        var copies = new StandbyCopies(Cluster, Plan.Id, order.IsInPlace ? [] : standbys, request.Force);
         Step("prepare", "copy the side server to the standbys that have the space, while the cluster still runs", copies.Nodes,
             UnlimitedTimeout, ct => copies.TakeAsync(Server!, Progress, ct), ("remove the copies", _ => copies.DiscardAsync()));
         LockStep();
@@ -99,6 +99,12 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             _hasStarted = true;
             return evidence;
         });
+        foreach (var damaged in view.Nodes.Where(RestoreChecks.IsDamaged).Select(other => other.Name).Intersect(standbys))
+        {
+            Step("repair", "replace the damaged data directory with a base backup", [damaged], UnlimitedTimeout,
+                ct => RepairAsync(damaged, ct));
+        }
+
         Step("reinitialize", "wait until the standbys are reinitialized (synchronous commits wait for the first)", standbys,
             UnlimitedTimeout,
             ct => _hasStarted ? WaitAsync(standbys, NodeRole.Standby, ct) : Task.FromResult("skipped, because there is no primary"));
@@ -147,6 +153,16 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         }
 
         return "";
+    }
+
+    private async Task<string> RepairAsync(string node, CancellationToken cancellationToken)
+    {
+        var repair = new RepairOperation(
+            Cluster, new() { Node = node, Method = RepairMethod.Clone, KeepCopy = true, Why = request.Why, Actor = Actor });
+        await repair.PlanAsync(cancellationToken);
+        return (await repair.RunAsync(null, cancellationToken)).Error is { } error
+            ? throw new PgClusterException(Reason.NodeNotReady, error) { Remedy = $"run Repair-PgClusterNode {node} -Method Clone" }
+            : "";
     }
 
     private async Task<string> DiscardAsync(RecoveryWatch watch)

@@ -67,7 +67,9 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             Timeline = choice.Range.Timeline,
             Bytes = choice.Bytes,
             ExpectedSeconds = server is not null ? 0 : test is { Bytes: > 0 } ? test.RecoverySeconds * choice.Bytes / test.Bytes : null,
-            Discards = always ?? (server is null ? $"every commit after {target}" : Discarded(server, cluster.Time.GetUtcNow())),
+            Discards = always ?? (server is not null ? Discarded(server, cluster.Time.GetUtcNow())
+                : order is { Time: null, Lsn: null, RestorePoint: null } ? "every commit that the available WAL lacks"
+                : $"every commit after {target}"),
             Operation = assessed,
         };
         return new(plan, view, order, continues, server is not null, always) { Versions = versions };

@@ -2,8 +2,11 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Lets the future standbys copy a restore's side server. A node that cannot takes a base backup after the replacement.</summary>
-internal sealed class StandbyCopies(ClusterScope cluster, string restoreId, string[] nodes)
+/// <summary>
+/// Lets the future standbys copy a restore's side server. A node that lacks the space, or cannot reach that port, takes a base backup after
+/// the replacement. A refused login would be refused then too, so it stops the restore.
+/// </summary>
+internal sealed class StandbyCopies(ClusterScope cluster, string restoreId, string[] nodes, bool isForced)
 {
     public IReadOnlyList<string> Nodes => nodes;
 
@@ -21,6 +24,13 @@ internal sealed class StandbyCopies(ClusterScope cluster, string restoreId, stri
             {
                 await RecoveryWatch.RunAsync(cluster, node, order, one => one.WaitAsync(progress, cancellationToken), cancellationToken);
                 return $"{node} is ready";
+            }
+            catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration && !isForced)
+            {
+                throw new PgClusterException(Reason.RestoreFailed, $"{node} could not follow the restored data: {e.Message}", e)
+                {
+                    Target = node, Remedy = "correct that, or pass -Force to continue without this standby",
+                };
             }
             catch (PgClusterException e)
             {

@@ -1,11 +1,13 @@
 using PgCluster.Engine.State;
+using static PgCluster.Engine.Rules.ServingRule;
 
 namespace PgCluster.Engine.Rules;
 
 /// <summary>The checks of the data itself: of the current data for the plan, and of the restored data before the replacement.</summary>
 internal static class RestoreFindings
 {
-    private const int MaxListed = 10;
+    private const string Databases = "RestoredDatabases";
+    private const string Sessions = "RestoredSessions";
 
     public static IEnumerable<PreflightCheck> OfCurrent(DataSurvey data) =>
     [
@@ -20,11 +22,6 @@ internal static class RestoreFindings
     /// <param name="current">Null when the node's own server could not be surveyed.</param>
     public static IEnumerable<PreflightCheck> OfRestored(DataSurvey data, DataSurvey? current) =>
     [
-        data.LoginErrors.Count == 0
-            ? new("RestoredDatabases", CheckStatus.Passed, "every database accepts a login")
-            : new("RestoredDatabases", CheckStatus.Failed, Listed(data.LoginErrors),
-                "choose a target before the statement that dropped the database began, or pass -Force to do without that database",
-                Reason.RestoreFailed),
         .. OfSharedState(data),
         .. data.PreparedTransactions.Count == 0 ? [] : (PreflightCheck[])
         [
@@ -33,6 +30,37 @@ internal static class RestoreFindings
         ],
         Logins(data, current),
     ];
+
+    /// <summary>Replaces the results of an earlier trial of the restored server.</summary>
+    /// <param name="current">The node's own server; null if it is down. A fault that it has too is only a warning.</param>
+    public static IEnumerable<PreflightCheck> WithTrial(IEnumerable<PreflightCheck> checks, ServingSurvey data, ServingSurvey? current)
+    {
+        const string Remedy = "install what is missing on every node, and repeat the command; "
+            + "Restore-PgCluster -Force does without that database";
+
+        // An interrupted DROP DATABASE leaves a database that is marked as invalid.
+        var dropped = data.Access.Databases.Where(database => database.Value.IsInvalid).Select(database => database.Key).ToList();
+        var faults =
+            from fault in data.Faults
+            group fault by fault.IsAmong(current?.Faults ?? []) || !fault.IsCertain ? CheckStatus.Warning : CheckStatus.Failed into same
+            from finding in DescribeDatabases(same)
+            select new PreflightCheck(Databases, same.Key, $"after the restore, {finding.Text}", Remedy, Reason.RestoreFailed)
+            {
+                Objects = finding.Subjects,
+            };
+        var refused = LoginFaults(
+            (current?.Access ?? data.Access) with { Roles = data.Access.Roles, Databases = data.Access.Databases }, current?.Logins ?? []);
+        return
+        [
+            .. faults.Concat(dropped.Select(name => new PreflightCheck(
+                    Databases, CheckStatus.Failed, $"database {name} is being dropped at the target, and is invalid",
+                    "choose a target before that statement began, or pass -Force to do without that database", Reason.RestoreFailed)))
+                .DefaultIfEmpty(new(Databases, CheckStatus.Passed, "every database accepts a session, and has its libraries and locales")),
+            .. DescribeLogins(refused).Select(finding => new PreflightCheck(
+                Sessions, CheckStatus.Warning, $"after the restore, {finding.Text}", "correct the role or the database afterwards")),
+            .. checks.Where(check => check.Name is not (Databases or Sessions)),
+        ];
+    }
 
     private static PreflightCheck Logins(DataSurvey data, DataSurvey? current)
     {
@@ -43,7 +71,7 @@ internal static class RestoreFindings
         {
             null => new(Name, CheckStatus.Warning, "roles and passwords return to the target time, and could not be compared", Remedy),
             [] => new(Name, CheckStatus.Passed, "the logins and passwords are the current ones"),
-            _ => new(Name, CheckStatus.Warning, $"these logins or their passwords differ from the current ones: {Listed(changed)}", Remedy)
+            _ => new(Name, CheckStatus.Warning, $"these logins or passwords differ from the current ones: {Listed(changed)}", Remedy)
             {
                 Objects = changed,
             },
@@ -64,7 +92,4 @@ internal static class RestoreFindings
         new("UnloggedTables", CheckStatus.Warning, $"these unlogged tables are restored empty: {Listed(data.Unlogged)}",
             "save their rows before the cluster is replaced") { Objects = data.Unlogged },
     }.Where(check => check.Objects.Count > 0);
-
-    private static string Listed(IReadOnlyList<string> names) =>
-        string.Join(", ", names.Take(MaxListed)) + (names.Count > MaxListed ? $" and {names.Count - MaxListed} more" : "");
 }

@@ -36,6 +36,12 @@ internal sealed record BackupCatalog(string? SystemIdentifier)
     /// <summary>True when the WAL after a backup continues in another of the <see cref="Archives"/>.</summary>
     public bool HasSplitWal { get; init; }
 
+    /// <summary>From the newest backup; null if an agent of version 0.3.0 or earlier took it.</summary>
+    public StanzaOwner? Owner { get; init; }
+
+    /// <summary>From the newest backup that has one.</summary>
+    public ClusterManifest? Manifest { get; init; }
+
     /// <summary>Null unless the repository is a directory.</summary>
     public long? FreeBytes { get; init; }
 
@@ -96,6 +102,12 @@ internal sealed record BackupSurvey(
 
     /// <summary>True when the stanza has the cluster's system, or the one that it has replaced.</summary>
     public bool KnowsCluster { get; init; }
+
+    /// <inheritdoc cref="BackupCatalog.Owner"/>
+    public StanzaOwner? Owner { get; init; }
+
+    /// <summary>Only in the survey for a restore, which a reader may not request.</summary>
+    public ClusterManifest? Manifest { get; init; }
 
     /// <inheritdoc cref="BackupCatalog.Systems"/>
     internal IEnumerable<BackupSurvey> Systems => (Former ?? []).Append(this);

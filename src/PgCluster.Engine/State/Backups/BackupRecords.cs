@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace PgCluster.Engine.State;
 
@@ -34,6 +35,10 @@ internal sealed record BackupFailure(DateTimeOffset At, string Error, string? Re
 /// <summary>Value of <c>/backup/request</c>. It outlives a failover, so the next leader takes the backup.</summary>
 internal sealed record BackupRequest(string Id, BackupType Type)
 {
+    /// <summary>True to make this cluster the <see cref="StanzaOwner"/> first.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool TakesOver { get; init; }
+
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.BackupRequest);
 }
 
@@ -77,6 +82,12 @@ internal sealed record NodeBackupState
 
     /// <summary>Why this node's last removal of expired backups failed; null when it succeeded.</summary>
     public string? ExpiryError { get; init; }
+
+    /// <summary>Why this node, as the leader, could not store the <see cref="ClusterManifest"/>; null when it could.</summary>
+    public string? ManifestError { get; init; }
+
+    /// <summary>The addresses of another cluster that owns the stanza; null if there is none.</summary>
+    public string? OtherOwner { get; init; }
 
     /// <summary>True with backup.read_only.</summary>
     public bool? IsReadOnly { get; init; }

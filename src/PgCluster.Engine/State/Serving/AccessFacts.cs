@@ -29,4 +29,4 @@ internal sealed record RoleFacts(
 
 /// <param name="FreeConnections">Null without a limit.</param>
 /// <param name="Grantees">The roles with the privilege CONNECT; null if every role has it.</param>
-internal sealed record DatabaseAccess(bool AllowsConnections, int? FreeConnections, string[]? Grantees);
+internal sealed record DatabaseAccess(bool AllowsConnections, int? FreeConnections, string[]? Grantees, bool IsInvalid = false);

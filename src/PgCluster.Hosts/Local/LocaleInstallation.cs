@@ -1,0 +1,29 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Generates the locales that the databases use.</summary>
+internal sealed class LocaleInstallation(HostPlan plan)
+{
+    private const string ListFile = "/etc/locale.gen";
+
+    public async Task<string[]> FindMissingAsync(string[] locales, CancellationToken cancellationToken) => locales.Length == 0 ? [] :
+        [.. locales.ExceptBy(
+            (await plan.RunAsync(new("locale", ["-a"]), cancellationToken)).Split('\n').Select(HostLocale.Normalize),
+            HostLocale.Normalize)];
+
+    public void Plan(string[] missing) =>
+        Array.ForEach(missing, locale => plan.Add("locale", $"generate the locale {locale}", token => GenerateAsync(locale, token)));
+
+    private async Task GenerateAsync(string locale, CancellationToken cancellationToken)
+    {
+        var (name, source, charset) = HostLocale.Find(locale, DurableFile.ReadOrEmpty("/usr/share/i18n/SUPPORTED"))
+            ?? throw new PgClusterException(
+                Reason.HostSetupFailed, $"the package {HostLocale.Package} lacks the locale {locale}; create it with localedef");
+
+        // The list lets an upgrade of the C library generate it again.
+        var listed = DurableFile.ReadOrEmpty(ListFile).TrimEnd('\n').Split('\n');
+        new HostFile(ListFile, HostTexts.Lines([.. listed, .. new[] { $"{name} {charset}" }.Except(listed)])).Write();
+
+        // A running postmaster finds a new directory, but not a new entry of the archive.
+        await plan.RunAsync(new("localedef", ["--no-archive", "-i", source, "-f", charset, locale]), cancellationToken);
+    }
+}

@@ -1,0 +1,60 @@
+namespace PgCluster.Hosts;
+
+/// <summary>Gives a new cluster what the repository records of a lost one, before its data is restored.</summary>
+internal sealed class LostConfiguration(ClusterFolder folder, HostFleet fleet, ClusterTasks tasks)
+{
+    public List<PreflightCheck> Warnings { get; } = [];
+
+    /// <summary>The settings pass through this file, so that an operator can adapt them to smaller hosts.</summary>
+    private string SettingsPath => folder.In("restored-settings.conf");
+
+    /// <summary>The lost rules, followed by one for each network that only the new cluster admits.</summary>
+    public static SettingsFile FileFor(ClusterManifest lost, ClusterConfig config)
+    {
+        string[] networks = [.. config.Postgres.AllowFrom.ExceptBy(lost.AllowFrom.Select(HostPort.NetworkOf), HostPort.NetworkOf)];
+        var added = NewServerAccess.OfApplications(config with { Postgres = config.Postgres with { AllowFrom = networks } }, tls: true);
+        var final = lost.Rules?.Reverse().TakeWhile(rule => PoolerRulePosition.IsFinal(HbaRule.Parse(rule))
+            && HbaRule.Parse(rule).Address is "all" or [.., '/', '0']).Count() ?? 0;
+        return new(
+            SettingValues.Of(lost.Settings.Entries().Where(entry => SettingPolicy.IsMerged(entry.Name, config)
+                && (entry.Scope == SettingValues.AllNodes || config.Nodes.Any(node => node.Name == entry.Scope)))),
+            lost.Rules is { } rules ? [.. rules.SkipLast(final), .. added, .. rules.TakeLast(final)] : null);
+    }
+
+    /// <summary>False if the repository records nothing.</summary>
+    public async Task<bool> ApplyAsync(CancellationToken cancellationToken)
+    {
+        var lost = await tasks.UseAsync(cluster => cluster.Backups.ReadManifestAsync(cancellationToken));
+        if (lost?.Rules is null)
+        {
+            Warnings.Add(new("RestoreSettings", CheckStatus.Warning,
+                $"the repository does not record the lost cluster's {(lost is null ? "settings and " : "")}access rules",
+                "apply your last export with Import-PgClusterSetting before applications connect"));
+        }
+
+        if (lost is null)
+        {
+            return false;
+        }
+
+        fleet.Needs = lost.Needs;
+        await fleet.InstallNeedsAsync(cancellationToken);
+        if (!File.Exists(SettingsPath))
+        {
+            PrivateFiles.Write(SettingsPath, FileFor(lost, folder.Config).ToString());
+        }
+
+        try
+        {
+            await tasks.ImportAsync(folder.Read(SettingsPath), cancellationToken);
+            return true;
+        }
+        catch (PgClusterException e)
+        {
+            throw new PgClusterException(e.Reason, $"{e.Message.TrimEnd('.')}; the settings are in {SettingsPath}, which you can edit", e);
+        }
+    }
+
+    /// <summary>After the restore, the file would only outdate a later one.</summary>
+    public void Forget() => File.Delete(SettingsPath);
+}
