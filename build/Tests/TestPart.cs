@@ -34,7 +34,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("upgrade-outages", "UpgradeOutages"),
         new("major-upgrade", "MajorUpgrade"),
         new("install", "Install"),
-        new("logins", "Logins"),
+        new("logins", "Logins", "Serving"),
         new("interrupted-hosts", "InterruptedHosts"),
         new("interrupted-updates", "InterruptedUpdates"),
         new("adopted-major-upgrade", "AdoptedMajorUpgrade"),

@@ -13,7 +13,7 @@ $tests = {
 
     It 'survive the loss of the primary, and keep their passwords from the witness' {
         $seen.Voters | Should -Be pg01, pg02, pg03
-        $seen.WitnessFiles | Should -Be cluster.toml, environment, etcd, tls
+        $seen.WitnessFiles | Should -Be cluster.toml, environment, etcd, revision, tls
         $seen.Survived | Should -BeTrue
     }
 

@@ -21,7 +21,7 @@ internal sealed class ArchiveSettings(ServerInstance server, ServerSql db, Serve
         var archives = !engine.Config.ReadOnly && !hasOtherOwner;
         if (!IsOwn(archive) && archive.Contains("pgbackrest", StringComparison.Ordinal) != archives)
         {
-            return $"its archive_command {(archives ? "does not call pgBackRest" : "calls pgBackRest for a read_only stanza")}; "
+            return $"its archive_command {(archives ? "does not call pgBackRest" : "writes to a stanza that is read_only")}; "
                 + "set it to an empty string, and the agent sets its own";
         }
 

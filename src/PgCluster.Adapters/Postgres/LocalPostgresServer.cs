@@ -32,7 +32,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
         var upstreamConfig = new UpstreamConfig(server, db, settings);
         var restore = new RestoreCommandOverride(server, db, settings);
         var archive = new ServerArchive(server, db, restore, unreplayed);
-        var leftovers = new ServerLeftovers(server, tracker, settings);
+        var leftovers = new ServerLeftovers(server, tracker);
         var managed = new ManagedFileWriter(server);
         var process = _process = new PostmasterProcess(server, tracker, db, settings, archive, leftovers, managed);
         var restart = new StandbyRestart(server, db, settings, restore, process);

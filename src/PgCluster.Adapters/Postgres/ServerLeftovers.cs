@@ -4,7 +4,7 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Waits for, or removes, the processes and lock files that a dead postmaster has left.</summary>
-internal sealed class ServerLeftovers(ServerInstance server, PostmasterTracker tracker, ServerSettings settings)
+internal sealed class ServerLeftovers(ServerInstance server, PostmasterTracker tracker)
 {
     private static readonly TimeSpan LeftoverPoll = TimeSpan.FromMilliseconds(10);
 

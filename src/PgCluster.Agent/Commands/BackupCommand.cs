@@ -37,7 +37,7 @@ internal static class BackupCommand
     private static Command CreateNew()
     {
         var type = new Option<BackupType>("--type") { Description = "The type of backup. Default: Incremental." };
-        var takeOver = new Option<bool>("--take-over") { Description = "Takes the stanza over from the original of this copied cluster." };
+        var takeOver = new Option<bool>("--take-over") { Description = "Takes the stanza over from the original of this copy." };
         var command = new Command("new", "Takes a backup of the primary.") { type, takeOver }.WithDryRun();
         command.SetAction(async (parsed, cancellationToken) =>
         {

@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Settings;
 namespace PgCluster.Tests.Integration.Logins;
 
 /// <summary>A cluster with the TLS and the pooler template of New-PgCluster.</summary>
-public sealed class LoginLab : SettingsLab
+public class LoginLab : SettingsLab
 {
     protected override bool Tls => true;
 

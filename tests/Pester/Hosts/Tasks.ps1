@@ -93,9 +93,9 @@ function Invoke-Interrupted([string] $Command, [string] $At = '.') {
     [IO.File]::ReadAllLines($kills) | Select-Object -Unique
 }
 
-function Measure-Interrupted([string] $Name, [string] $Command, [string] $Stopped, [string] $At = '.') {
+function Measure-Interrupted([string] $Name, [string] $Command, [string] $Stopped) {
     $seen[$Name] = Measure-Task -Stopped $Stopped {
-        $seen["${Name}Kills"] = Invoke-Interrupted "$Command -ConfigFile shop/cluster.toml" $At
+        $seen["${Name}Kills"] = Invoke-Interrupted "$Command -ConfigFile shop/cluster.toml"
         Get-PgClusterSession | Disconnect-PgCluster
         Connect-PgCluster shop/cluster.toml
     }

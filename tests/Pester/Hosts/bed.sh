@@ -9,9 +9,8 @@ here=$(dirname "$(readlink -f "$0")")
 if [ $$ != 1 ]; then
     BED_TOOLS=$(bash "$here/image.sh" bookworm)/root
     BED_IMAGE=$(bash "$here/image.sh" "${BED_RELEASE:-bookworm}")
-    BED_CGROUP=$(findmnt --types cgroup2 --noheadings --first-only --output TARGET)/pgcluster-bed-$$
+    BED_CGROUP=$(mktemp -d "$(findmnt --types cgroup2 --noheadings --first-only --output TARGET)/pgcluster-bed-XXXXXX")
     export BED_TOOLS BED_IMAGE BED_CGROUP
-    mkdir "$BED_CGROUP"
     trap 'find "$BED_CGROUP" -depth -type d -delete' EXIT
     unshare --net --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"
     exit

@@ -273,6 +273,22 @@ public sealed class ElectionRuleTests
         }).Verify();
     }
 
+    [Theory]
+    [InlineData("pg02@1/900 pg03@1/900", "ANY 1 (pg02, pg03)", 0, "pg03", null)]
+    [InlineData("pg02@1/900 pg03@1/800", "ANY 1 (pg02, pg03)", 1, "pg03", "pg02")]
+    [InlineData("pg02@1/900 pg03@1/800", "", 0, "pg03", "pg02")]
+    [InlineData("pg02@1/900 pg03@1/900", "", 2, "pg02", null)]
+    [InlineData("pg02@1/900 pg03@1/900", "", null, "pg02", null)]
+    [InlineData("pg02@1/900 pg03@1/900", "pg02", 0, "pg02", null)]
+    public void A_standby_with_fewer_faults_wins_without_a_loss(string votes, string list, int? faults, string winner, string? source)
+    {
+        var situation = Change(Situation(votes, list), "pg02", node => node with { ServingFaults = 2 });
+        situation = Change(situation, "pg03", node => node with { ServingFaults = faults });
+
+        Assert.Equal((winner, source), (ElectionRule.Decide(situation).Winner, ElectionRule.Decide(situation).Source?.Name));
+        Assert.Equal("pg02", ElectionRule.Decide(situation with { IsOverdue = true }).Winner);
+    }
+
     private static string[] Ranked(ElectionSituation situation) =>
         [.. ElectionRule.Decide(situation).Candidates.Where(c => c.Eligible).Select(c => c.Node)];
 

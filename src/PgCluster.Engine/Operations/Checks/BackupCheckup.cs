@@ -39,6 +39,9 @@ internal static class BackupCheckup
             [
                 .. ReferenceEquals(status, records.Status) ? checks.Select(check => AsOf(check, status)) : checks,
                 .. OfArchiver(view, status), .. OfNodes(view),
+                .. new[] { view.Primary?.Backup?.ManifestError }.OfType<string>().Select(error => new PreflightCheck(
+                    "BackupRepository", CheckStatus.Warning, $"the current settings and access rules are not in the repository: {error}",
+                    "correct that; the leader retries every 30 s")),
                 BackupHealth.Expiry(
                     records.Hold, [.. view.Nodes.Select(node => new RepositoryUser(node.Name, node.Backup, node.Node.Job))],
                     view.Primary?.Backup?.ExpiryError, cluster.Time.GetUtcNow()),

@@ -1,0 +1,97 @@
+using Npgsql;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Settings;
+
+namespace PgCluster.Tests.Integration.Serving;
+
+/// <summary>The operations that ask whether a server can serve the applications.</summary>
+[Trait("Run", "all")]
+public sealed class ServingOperationTests(ServingLab lab) : IClassFixture<ServingLab>
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task Failovers_avoid_a_standby_that_lacks_a_library_unless_every_node_lacks_it()
+    {
+        File.Delete(lab.FileOf("pg02", ServingLab.Library));
+        Assert.Equal(Reason.TargetNotEligible, (await PlanFailoverAsync("pg02")).Refusal?.Reason);
+        Assert.Equal("pg03", (await PlanFailoverAsync(null)).To);
+
+        await lab.UntilAllSynchronousAsync();
+        await lab.PowerOffAsync("pg01");
+        Assert.Equal("pg03", await lab.UntilReplacedAsync("pg01"));
+        await lab.PowerOnAsync("pg01");
+        await lab.WaitUntilSoundAsync();
+
+        Array.ForEach(lab.Names, node => File.Delete(lab.FileOf(node, ServingLab.Library)));
+        await Poll.UntilAsync(
+            "every agent has found the fault", async () => (await lab.Store.GetReportsAsync(Token)).All(r => r.ServingFaults > 0),
+            SettingsLab.Patience);
+        Assert.Equal("pg03", await lab.PrimaryAsync());
+        Assert.Null((await PlanFailoverAsync("pg02")).Refusal);
+
+        await lab.PowerOffAsync("pg03");
+        await lab.UntilReplacedAsync("pg03");
+        await lab.PowerOnAsync("pg03");
+        await lab.WaitUntilSoundAsync();
+        Array.ForEach(lab.Names, node => lab.Install(node, "fuzzystrmatch"));
+        await lab.UntilAllSynchronousAsync();
+    }
+
+    [Fact]
+    public async Task A_plan_names_the_logins_that_its_rules_or_settings_would_lock_out()
+    {
+        await lab.RunAsync("SET password_encryption = md5; CREATE ROLE legacy LOGIN PASSWORD 'x'");
+        await lab.ApplyAsync(new() { AddRules = ["host all legacy all md5"], Position = 1 });
+        await using var source = NpgsqlDataSource.Create(
+            $"Host=127.0.0.1;Port={lab.PortOf(await lab.PrimaryAsync())};Username=legacy;Password=x;Database=shop;SSL Mode=Require");
+        await using var session = await source.OpenConnectionAsync(Token);
+
+        var scram = (await lab.PlanAsync(new() { RemoveRules = ["host all legacy all md5"] })).Plan;
+        var plain = (await lab.PlanAsync(SettingsLab.Set(("ssl", "off")))).Plan;
+        var unloaded = (await lab.PlanAsync(SettingsLab.Set(("shared_preload_libraries", "")))).Plan;
+
+        Assert.Equal(["legacy"], Assert.Single(scram.Checks, check => check.Name == "AccessSessions").Objects);
+        Assert.Contains(plain.Checks, check => check.Name == "AccessSessions" && check.Objects.Contains("legacy"));
+        Assert.Contains(plain.Checks, check => check is { Name: "AccessMembers", Status: CheckStatus.Failed });
+        Assert.Contains(unloaded.Checks, check => check is { Name: "SettingGuarantees", Status: CheckStatus.Warning });
+    }
+
+    [Fact]
+    public async Task A_setting_that_breaks_a_database_is_rolled_back_after_the_first_standby()
+    {
+        await lab.RunInAsync("app", "CREATE FUNCTION metaphone(text, int) RETURNS text AS 'fuzzystrmatch' LANGUAGE c STRICT");
+        await lab.UntilReplayedAsync();
+
+        var change = await lab.PlanAsync(SettingsLab.Set(("dynamic_library_path", "/missing"), ("shared_preload_libraries", "")));
+        var report = await change.RunAsync(null, Token);
+
+        Assert.Equal((OperationOutcome.RolledBack, Reason.InvalidConfiguration), (report.Outcome, report.ErrorReason));
+        Assert.Equal(["$libdir"], await lab.ShowAsync("dynamic_library_path"));
+    }
+
+    [Fact]
+    public async Task A_database_can_be_copied_and_dropped_during_the_trials_and_fails_no_check()
+    {
+        var primary = await lab.PrimaryAsync();
+        var changing = Task.Run(async () =>
+        {
+            await lab.AskAsync(primary, "CREATE DATABASE copy0");
+            for (var number = 0; number < 10; number++)
+            {
+                await lab.AskAsync(primary, $"CREATE DATABASE copy{number + 1} TEMPLATE copy{number}");
+                await lab.AskAsync(primary, $"DROP DATABASE copy{number}");
+            }
+        }, Token);
+        do
+        {
+            Assert.DoesNotContain(await lab.Cluster.CheckSelectedAsync(["Serves*"], null, Token), c => c.Status == CheckStatus.Failed);
+        }
+        while (!changing.IsCompleted);
+        await changing;
+    }
+
+    private async Task<OperationPlan> PlanFailoverAsync(string? target) =>
+        (await lab.Cluster.PrepareAsync(new FailoverRequest { Target = target }, Token)).Plan;
+}

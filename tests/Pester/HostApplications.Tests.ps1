@@ -1,0 +1,35 @@
+BeforeDiscovery { . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1') }
+
+Describe 'Applications that need a locale and an extension' -Tag Cluster -Skip:(-not (Test-Bed)) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $seen = Invoke-Scenario Applications
+    }
+
+    It 'fail the checks on the nodes that lack them, until Update-PgCluster installs both' {
+        $seen.Lacking | Should -Be pg02, pg03
+        $seen.RefusedFailover | Should -Match 'check ServesDatabases'
+        $seen.AfterUpdate | Should -BeNullOrEmpty
+    }
+
+    It 'work after a replacement, a failover to that host, a change of address, and the loss of all hosts' {
+        $seen.Results | Should -Be (@('t ä') * 4)
+        $seen.Rows | Should -Be 4
+        $seen.AfterMove | Should -BeNullOrEmpty
+        $seen.AfterRestore | Should -BeNullOrEmpty
+    }
+
+    It 'get their settings and access rules back with the data' {
+        $seen.Before | Should -Match '^150 77s .*10.0.0.99'
+        $seen.After | Should -Be $seen.Before
+    }
+
+    It 'are safe from an older copy of the cluster directory' {
+        $seen.Outdated -match 'check DirectoryCurrent' | Should -HaveCount 2
+    }
+
+    It 'can be queried with what the first error says to set' {
+        $seen.QueryUser | Should -Be postgres
+    }
+}
