@@ -14,7 +14,7 @@ static class TestAreas
     public static readonly string[] OnHosts =
     [
         "Install", "Hosts", "ExistingHosts", "Ageing", "HostUpgrade", "Disasters", "InterruptedHosts", "InterruptedUpdates", "Privileges",
-        "HostMajorUpgrade", "AdoptedMajorUpgrade",
+        "HostMajorUpgrade", "AdoptedMajorUpgrade", "HostApplications",
     ];
 
     public static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades", "UpgradeOutages"];
@@ -126,6 +126,7 @@ static class TestAreas
         ["Daemons"] = ("Upgrade", false),
         ["Debian"] = ("Install", false),
         ["Disasters"] = ("Disasters", false),
+        ["HostApplications"] = ("HostApplications", false),
         ["Examples"] = ("Module", false),
         ["ExistingHosts"] = ("ExistingHosts", false),
         ["Help"] = ("Module", true),

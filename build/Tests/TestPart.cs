@@ -16,6 +16,7 @@ sealed record TestPart(string Name, params string[] Areas)
     public static readonly TestPart[] All =
     [
         new("disasters", "Disasters"),
+        new("host-applications", "HostApplications"),
         new("failover", "Failover"),
         new("together", "Together"),
         new("hosts", "Hosts"),

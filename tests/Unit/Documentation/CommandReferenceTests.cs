@@ -27,8 +27,8 @@ public sealed partial class CommandReferenceTests
           `completion` and `top` have no JSON output, and a command without a result prints nothing.
         - Every command that changes something accepts `--dry-run` and `--yes` (`-y`). A dry run shows the plan or the change, and
           changes nothing.
-        - `failover`, `initialize`, `maintenance`, `nodes remove` and `switchover start` ask for confirmation, and so does a `repair` that
-          discards WAL. Without a terminal they fail unless `--yes` is given. No other command asks.
+        - A command that can interrupt clients or discard data asks for confirmation, for example `failover` and `restore`. Without a
+          terminal it fails unless `--yes` is given.
         - A duration is a number of seconds, or a value such as `500ms`, `30s`, `5m` or `2h`.
         - [Errors](errors.md) lists the exit codes.
 
