@@ -25,9 +25,10 @@ internal sealed class ArchiveSettings(ServerInstance server, ServerSql db, Serve
                 + "set it to an empty string, and the agent sets its own";
         }
 
+        var command = hasOtherOwner ? "false" + PgBackRest.OwnCommandMark : engine.ArchiveCommand;
         await settings.EditAndReloadAsync(
             conf => (archives && mode == "off" && conf.Set("archive_mode", "on"))
-                | (IsOwn(archive) && conf.Set("archive_command", hasOtherOwner ? "false" + PgBackRest.OwnCommandMark : engine.ArchiveCommand))
+                | (IsOwn(archive) && conf.Set("archive_command", command))
                 | (IsOwn(restore) && conf.Get("restore_command") != RestoreCommandOverride.SuspendedRestoreCommand
                     && conf.Set("restore_command", hasOtherOwner ? "" : engine.RestoreCommand)),
             cancellationToken);

@@ -47,7 +47,8 @@ internal static class BackupCommand
                 return DryRun.Show(parsed, $"take a backup of type {parsed.GetValue(type)} of cluster {cluster.Name}");
             }
 
-            Show(parsed, [await cluster.Backups.BackUpAsync(parsed.GetValue(type), Progress, cancellationToken, parsed.GetValue(takeOver))]);
+            var backup = await cluster.Backups.BackUpAsync(parsed.GetValue(type), Progress, cancellationToken, parsed.GetValue(takeOver));
+            Show(parsed, [backup]);
             return ExitCodes.Done;
         });
         return command;

@@ -17,7 +17,7 @@ internal sealed record KnownDefect(string Program, string Effect, string Handlin
         "`PoolerLogins` fails for a pooler that follows the server's logins.", ("1.25.1", "1.26"));
 
     public static KnownDefect BlockBackups { get; } = new(
-        "pgBackRest", "lacks block incremental backups, or can make them unreadable", "PgCluster does not enable them.", ("2.0", "2.55"));
+        "pgBackRest", "lacks block incremental backups, or can corrupt them", "PgCluster does not enable them.", ("2.0", "2.55"));
 
     public static IReadOnlyList<KnownDefect> All { get; } =
     [

@@ -12,7 +12,8 @@ internal sealed class LostConfiguration(ClusterFolder folder, HostFleet fleet, C
     public static SettingsFile FileFor(ClusterManifest lost, ClusterConfig config)
     {
         string[] networks = [.. config.Postgres.AllowFrom.ExceptBy(lost.AllowFrom.Select(HostPort.NetworkOf), HostPort.NetworkOf)];
-        var added = NewServerAccess.OfApplications(config with { Postgres = config.Postgres with { AllowFrom = networks } }, tls: true);
+        var added = NewServerAccess.OfApplications(
+            config with { Postgres = config.Postgres with { AllowFrom = [.. networks] } }, tls: true);
         var final = lost.Rules?.Reverse().TakeWhile(rule => PoolerRulePosition.IsFinal(HbaRule.Parse(rule))
             && HbaRule.Parse(rule).Address is "all" or [.., '/', '0']).Count() ?? 0;
         return new(

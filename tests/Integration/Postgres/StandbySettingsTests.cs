@@ -127,11 +127,10 @@ public sealed class StandbySettingsTests : IAsyncDisposable
 
         Assert.Equal(
             [
-                "hostnossl shop|two words app|+staff 10.1.0.0/20 True", "host all all 10.9.0.0/16 False", "host all all fd00::/64 False",
-                "host all all 0.0.0.0/0 False", "host all all ::1/128 False", "host replication all samenet False"
+                "local all all trust", "hostnossl shop,\"two words\" app,+staff 10.1.0.0/20 reject", "host all all 10.9.0.0/16 md5",
+                "host all all fd00::/64 md5", "host all all 0.0.0.0/0 md5", "host all all ::1/128 md5", "host replication all samenet md5",
             ],
-            (await SettingsAsync("pg01")).Access!.Select(
-                l => $"{l.Type} {string.Join('|', l.Databases)} {string.Join('|', l.Users)} {l.Address} {l.Rejects}"));
+            (await SettingsAsync("pg01")).Access!.Select(rule => rule.Text));
     }
 
     /// <summary>It replays what its primary commits, and is its standby still.</summary>

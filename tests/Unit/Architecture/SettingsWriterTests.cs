@@ -12,7 +12,7 @@ public sealed partial class SettingsWriterTests
     public void Only_ServerSettings_writes_server_settings() => Assert.Equal(
         [
             "src/PgCluster.Adapters/Backups/RecoverySettings.cs",
-            Folder + "Configuration/ConfigurationQuery.cs", Folder + "Configuration/TrialServer.cs", Folder + "FaultySetting.cs",
+            Folder + "Configuration/ConfigurationQuery.cs", Folder + "FaultySetting.cs",
             Folder + "NodeFiles.cs", Folder + "ServerSettings.cs",
         ],
         SourceTree.Files("src", "*.cs").Where(file => File.ReadLines(SourceTree.PathOf(file)).Any(Access().IsMatch)));

@@ -1,4 +1,5 @@
 using PgCluster.Engine.Rules;
+using PgCluster.Tests.Unit.Architecture;
 
 namespace PgCluster.Tests.Unit.Documentation;
 
@@ -11,7 +12,7 @@ public sealed class KnownDefectTests
             $"| {defect.Program} | {string.Join("; ", defect.Ranges.Select(range => $"{range.From} to before {range.Before}"))} "
                 + $"| It {defect.Effect}. | {defect.Handling} |");
 
-        Assert.Contains($"---|\n{string.Join('\n', rows)}\n\n", File.ReadAllText($"{Repository.Root}/docs/reference/limits.md"));
+        Assert.Contains($"---|\n{string.Join('\n', rows)}\n\n", File.ReadAllText($"{SourceTree.Root}/docs/reference/limits.md"));
     }
 
     [Theory]

@@ -4,6 +4,7 @@ using PgCluster.Engine.Native;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;
 
@@ -51,7 +52,7 @@ public sealed class CheckupTests
 
         var check = Checkup.Run(facts).Single(check => check.Name == "ServerSettings");
 
-        Assert.EndsWith(": connection timed out", check.Evidence, StringComparison.Ordinal);
+        Assert.EndsWith("connection timed out", check.Evidence, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -251,7 +252,7 @@ public sealed class CheckupTests
 
     private static PoolerObservation Pooler(PoolerSettings? settings, string mode = "transaction") =>
         new(
-            new PoolerInfo { Cluster = "c", Name = "app", Host = "h", Port = 6432, PoolMode = mode, Settings = settings },
+            new() { Cluster = "c", Name = "app", Host = "h", Port = 1, State = PoolerState.Active, PoolMode = mode, Settings = settings },
             new ProxyReport("app", 1, "h:5432", null, "1"), true);
 
     private static CheckupFacts AndLimit(int connections, CheckupFacts facts) =>
@@ -305,7 +306,9 @@ public sealed class CheckupTests
             DurabilityGaps = [],
             SynchronousStandbyNames = "ANY 1 (pg01, pg02)"
         })
-    { Inspection = new([], null, [], []) { NextStart = new([], [], null, null), Agent = new(null, [], []) } };
+    {
+        Inspection = new([], null, [], []) { NextStart = new([], [], null, null), Agent = new(null, [], []) }, Serving = SampleView.Serving,
+    };
 
     private static NodeConfig Node(string name) =>
         new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };

@@ -93,8 +93,11 @@ internal static class SampleView
                 SynchronousStandbyNames = role == NodeRole.Primary ? "ANY 1 (pg02, pg03)" : "",
                 Standbys = role == NodeRole.Primary ? [Peer("pg02", lsn), Peer("pg03", lsn)] : [],
             })
-        { Inspection = new([], null, [], []) { NextStart = new([], [], null, null) } };
+        { Inspection = new([], null, [], []) { NextStart = new([], [], null, null) }, Serving = Serving };
     }
+
+    public static ServingSurvey Serving => new(
+        [], false, new(new Dictionary<string, RoleFacts>(), new Dictionary<string, DatabaseAccess>(), false, 1), [], DatabaseNeeds.None);
 
     private static ReplicationPeer Peer(string name, Lsn lsn) => new(name, "streaming", SyncState.Quorum, lsn, lsn, lsn);
 }
