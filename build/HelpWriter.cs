@@ -20,26 +20,30 @@ static partial class HelpWriter
     static readonly XNamespace Dev = "http://schemas.microsoft.com/maml/dev/2004/10";
 
     /// <summary>Reads the pages and writes the help file.</summary>
-    /// <param name="folder">The folder with one Verb-Noun.md for each cmdlet.</param>
+    /// <param name="folder">The folder with one Verb-Noun.md for each cmdlet, and common.md with their common parameters.</param>
     /// <param name="target">The .dll-Help.xml to write.</param>
     public static void Write(string folder, string target)
     {
+        var common = File.ReadAllText(Path.Combine(folder, "common.md")).ReplaceLineEndings("\n");
         var root = new XElement(
             Msh + "helpItems",
             new XAttribute("schema", "maml"),
-            Directory.GetFiles(folder, "*-*.md").Order(StringComparer.Ordinal).Select(Topic));
+            Directory.GetFiles(folder, "*-*.md").Order(StringComparer.Ordinal).Select(file => Topic(file, common)));
         Directory.CreateDirectory(Path.GetDirectoryName(target)!);
         using var writer = XmlWriter.Create(
             target, new XmlWriterSettings { Indent = true, NewLineChars = "\n", Encoding = new UTF8Encoding(false) });
         root.Save(writer);
     }
 
-    static XElement Topic(string file)
+    static XElement Topic(string file, string common)
     {
         var name = Path.GetFileNameWithoutExtension(file);
         var page = File.ReadAllText(file).ReplaceLineEndings("\n");
         var parts = Sections(page, "## ").ToDictionary(p => p.Title, p => p.Body, StringComparer.Ordinal);
-        var parameters = Sections(Part("Parameters"), "### -").Select(p => ReadParameter(p.Title, p.Body)).ToList();
+        var types = SyntaxWord().Matches(Part("Syntax"))
+            .ToLookup(word => word.Groups["name"].Value, word => word.Groups["type"].Success ? word.Groups["type"].Value : Switch);
+        var parameters = Sections(Part("Parameters") + common, "### -").DistinctBy(p => p.Title).Where(p => types.Contains(p.Title))
+            .Select(p => ReadParameter(p.Title, types[p.Title].First(), p.Body)).ToList();
         return new XElement(
             Command + "command",
             new XAttribute(XNamespace.Xmlns + "maml", Maml),
@@ -96,12 +100,12 @@ static partial class HelpWriter
             return parameter.ToXml(inSyntax: true);
         }));
 
-    static Parameter ReadParameter(string name, string body)
+    static Parameter ReadParameter(string name, string type, string body)
     {
         var paragraphs = Paragraphs(body);
         var facts = paragraphs.Where(p => p.StartsWith("- ", StringComparison.Ordinal)).Select(p => p[2..].Split(": ", 2))
             .ToDictionary(fact => fact[0], fact => fact[1], StringComparer.Ordinal);
-        return new Parameter(name, paragraphs[0], facts)
+        return new Parameter(name, type, paragraphs[0], facts)
         {
             Required = facts.GetValueOrDefault("Required") == "yes", Position = facts.GetValueOrDefault("Position", "named"),
         };
@@ -124,7 +128,7 @@ static partial class HelpWriter
     [GeneratedRegex(@"```powershell\n(?<code>.*?)\n```", RegexOptions.Singleline)]
     private static partial Regex Code();
 
-    [GeneratedRegex(@"(?<brackets>\[*)-(?<name>\w+)(?<positional>\] <)?")]
+    [GeneratedRegex(@"(?<brackets>\[*)-(?<name>\w+)((?<positional>\])? <(?<type>[^>]+)>)?")]
     private static partial Regex SyntaxWord();
 
     [GeneratedRegex(@"^- (?<name>[\w.]+)(: (?<text>.+))?$")]
@@ -142,13 +146,11 @@ static partial class HelpWriter
     [GeneratedRegex(@"\s+")]
     private static partial Regex Whitespace();
 
-    sealed record Parameter(string Name, string Help, Dictionary<string, string> Facts)
+    sealed record Parameter(string Name, string Type, string Help, Dictionary<string, string> Facts)
     {
         public required bool Required { get; init; }
 
         public required string Position { get; init; }
-
-        string Type => Facts["Type"];
 
         public XElement ToXml(bool inSyntax) => new(
             Command + "parameter",

@@ -36,13 +36,17 @@ Describe 'The reference in docs/reference/cmdlets' {
         Assert-Current "$name.md" { Format-CmdletPage (Get-Command $name) $args[0] }
     }
 
+    It 'has a current page of the common parameters' {
+        Assert-Current common.md { Format-CommonPage }
+    }
+
     It 'has a current index' {
         Assert-Current README.md { Format-CmdletIndex $args[0] }
     }
 
     It 'has one page and one row in the index for each cmdlet, and no others' {
         $names = $module.ExportedCmdlets.Keys | Sort-Object
-        (Get-ChildItem $PageFolder -Exclude README.md).BaseName | Sort-Object | Should -Be $names
+        (Get-ChildItem $PageFolder -Exclude README.md, common.md).BaseName | Sort-Object | Should -Be $names
         [regex]::Matches((Get-Content -Raw "$PageFolder/README.md"), '(?m)(?<=^\| \[)[\w-]+').Value | Sort-Object | Should -Be $names
     }
 }
