@@ -29,6 +29,7 @@ public sealed partial class CommandReferenceTests
           changes nothing.
         - A command that can interrupt clients or discard data asks for confirmation, for example `failover` and `restore`. Without a
           terminal it fails unless `--yes` is given.
+        - `--reason` (`--why`) is recorded and shown to other operators.
         - A duration is a number of seconds, or a value such as `500ms`, `30s`, `5m` or `2h`.
         - [Errors](errors.md) lists the exit codes.
 
@@ -43,6 +44,8 @@ public sealed partial class CommandReferenceTests
         pgcluster completion fish | source
         ```
         """;
+
+    const string ReasonHelp = "The reason, which is recorded and shown to other operators. Alias: `--why`.";
 
     static readonly Dictionary<string, string[]> Examples = new()
     {
@@ -70,7 +73,7 @@ public sealed partial class CommandReferenceTests
         List<string> parts =
         [
             Introduction, "## Commands",
-            Table("command", CommandTree.Root.Subcommands.Select(c => ($"[`{c.Name}`](#{c.Name})", Markdown(c.Description!)))),
+            Wrap(string.Join(", ", CommandTree.Root.Subcommands.Select(c => $"[`{c.Name}`](#{c.Name})"))),
         ];
         parts.AddRange(CommandList.All.SelectMany(c => Section(c.Path, c.Command)));
         GeneratedPage.Verify("docs/reference/commands.md", string.Join("\n\n", parts));
@@ -112,17 +115,18 @@ public sealed partial class CommandReferenceTests
             Markdown(command.Description!) + (isGroup && command.Action is not null ? " The default subcommand is `list`." : "")
             + (command.Aliases.Count > 0 ? $" Alias: {string.Join(", ", command.Aliases.Select(a => $"`{a}`"))}." : ""));
         var options = command.Options.Where(o => !o.Hidden && o != OperationCommand.DryRun && o != OperationCommand.Yes).ToList();
+        var reason = options.RemoveAll(o => !isGroup && Row(o) == ("`--reason VALUE`", ReasonHelp)) > 0 ? " [--reason VALUE]" : "";
         if (!isGroup)
         {
             var changes = command.Options.Contains(OperationCommand.DryRun) ? " [--dry-run] [--yes]" : "";
-            yield return $"    pgcluster {path}{(options.Count > 0 ? " [OPTIONS]" : "")}{changes}{Arguments(command)}";
+            yield return $"    pgcluster {path}{(options.Count > 0 ? " [OPTIONS]" : "")}{reason}{changes}{Arguments(command)}";
         }
 
         if (command.Arguments.Count + options.Count > 0)
         {
-            yield return Table(
-                isGroup ? "option of every subcommand" : "argument or option",
-                [.. command.Arguments.Select(a => ($"`{a.Name.ToUpperInvariant()}`", Markdown(a.Description!))), .. options.Select(Row)]);
+            var items = command.Arguments.Select(a => (Name: $"`{a.Name.ToUpperInvariant()}`", Text: Markdown(a.Description!)))
+                .Concat<(string Name, string Text)>(options.Select(Row)).Select(item => Wrap($"- {item.Name}: {item.Text}"));
+            yield return (isGroup ? "Every subcommand has these options:\n\n" : "") + string.Join('\n', items);
         }
 
         if (Examples.TryGetValue(path, out var examples))
@@ -161,9 +165,6 @@ public sealed partial class CommandReferenceTests
         text.Append(option.Required ? " Required." : "").AppendJoin("", option.Aliases.Select(alias => $" Alias: `{alias}`."));
         return ($"`{option.Name}{value}`", text.ToString());
     }
-
-    static string Table(string first, IEnumerable<(string Name, string Text)> rows) =>
-        $"| {first} | description |\n|---|---|\n" + string.Join('\n', rows.Select(row => $"| {row.Name} | {row.Text} |"));
 
     static string Markdown(string help) => Code().Replace(help, match => $"`{match.Value.Trim('\'')}`");
 
