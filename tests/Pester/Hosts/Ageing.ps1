@@ -28,7 +28,7 @@ bed wipe pg02
 
 $seen.Credentials = Measure-Task { Update-PgCluster -NewCredentials }
 
-# The application changes its password as docs/how-to/logins.md recommends.
+# The application changes its password as docs/how-to/applications.md recommends.
 $seen.SecondRole = Measure-Task { Invoke-AsPostgres "CREATE ROLE app_2 LOGIN PASSWORD 'second' IN ROLE app; ALTER ROLE app_2 SET role = app" }
 Set-Content application/pgpass '*:*:*:app_2:second'
 $seen.FirstRole = Measure-Task { Invoke-AsPostgres 'ALTER ROLE app NOLOGIN PASSWORD NULL' }

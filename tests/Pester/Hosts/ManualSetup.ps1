@@ -1,4 +1,4 @@
-# docs/how-to/manual-setup.md and the renewal in docs/how-to/certificates.md, block by block, and what else needs hosts with TLS between them.
+# The setup and the renewal of certificates in docs/how-to/configure.md, block by block, and what else needs hosts with TLS between them.
 
 function Get-Expiry { Test-PgCluster -Detailed | Where-Object Name -EQ CertificateExpiry | ForEach-Object { "$($_.Status) $($_.Evidence)" } }
 
@@ -6,7 +6,7 @@ function Get-Metric([string] $Folder) { curl -sS --noproxy 10.0.0.11 --cacert "$
 
 bed boot pg01 pg02 pg03
 'pg01', 'pg02', 'pg03' | ForEach-Object { scp $DebianPackage "${_}:" }
-. Invoke-Page (Get-Content -Raw "$Repository/docs/how-to/manual-setup.md")
+. Invoke-Page ([regex]::Match((Get-Content -Raw "$Repository/docs/how-to/configure.md"), '(?s)\n## Manual setup\n.*?\n## ').Value)
 Wait-Until { Test-PgCluster } 'every check to pass'
 $failover = Get-PgClusterHistory | Where-Object Why -EQ 'the first one' | Where-Object Kind -EQ failover
 $seen.Outcome = "$($failover.Outcome)"
@@ -54,7 +54,7 @@ scp cluster-ca/pg01/host.pem pg01:/etc/pgcluster/tls/
 $seen.Half = @(Get-Expiry) + (Get-Metric cluster-ca/prometheus) -match 'tls.cert_file'
 scp cluster-ca/pg01/host.key pg01:/etc/pgcluster/tls/
 $seen.Soon = @(Get-Expiry) + (Get-Metric cluster-ca/prometheus) -match 'tls.cert_file'
-. Invoke-Page (Get-Content -Raw "$Repository/docs/how-to/certificates.md")
+. Invoke-Page ([regex]::Match((Get-Content -Raw "$Repository/docs/how-to/configure.md"), '(?s)\n## Renew certificates\n.*?\n## ').Value)
 $seen.Renewed = Get-Expiry
 $seen.Issued = openssl x509 -noout -serial -in cluster-ca/pg01/host.pem
 $seen.Served = 8432, 8433, 2379 | ForEach-Object { sh -c "openssl s_client -connect 10.0.0.11:$_ </dev/null 2>/dev/null | openssl x509 -noout -serial" }

@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Simulation.Cluster;
 
 /// <summary>
 /// The software watchdog of one boot. It is the host's first process, so after a freeze of the host it acts before PostgreSQL continues,
-/// unless it is stalled. See "Limits of the software watchdog" in docs/explanation/leader-election.md.
+/// unless it is stalled. See "Limits of the software watchdog" in docs/contributing/leader-election.md.
 /// </summary>
 internal sealed class SimulatedGuard : ISoftwareWatchdog
 {

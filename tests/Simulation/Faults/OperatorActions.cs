@@ -98,7 +98,7 @@ internal static class OperatorActions
         await scene.HoldAsync();
     });
 
-    /// <summary>The steps of docs/how-to/recovery.md. The restore pauses at its target, and may outlast the suspension.</summary>
+    /// <summary>As in docs/how-to/replication-slots.md. The restore pauses at its target, and may outlast the suspension.</summary>
     private static Task RestoreByHandAsync(Scene scene) => WhileSuspendedAsync(scene, scene.Cluster.Primary!.Server, async server =>
     {
         var target = server.Files.Wal.Previous!.Previous!.Previous!;

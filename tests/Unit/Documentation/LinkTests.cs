@@ -73,7 +73,8 @@ public sealed partial class LinkTests
         var (main, cmdlets) = (ListedIn(Index), ListedIn(CmdletPages + "README.md"));
         return
         [
-            .. documents.Select(document => document.Path)
+            // A page that only refers to another one keeps the path of a released message valid.
+            .. documents.Where(document => !document.Text.StartsWith("See [", StringComparison.Ordinal)).Select(document => document.Path)
                 .Where(path => path.StartsWith("docs/", StringComparison.Ordinal) && path != Index)
                 .Where(path => !main.Contains(path) && !(path.StartsWith(CmdletPages, StringComparison.Ordinal) && cmdlets.Contains(path))),
         ];

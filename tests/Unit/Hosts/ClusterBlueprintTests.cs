@@ -65,7 +65,7 @@ public sealed class ClusterBlueprintTests
     {
         PlannedNode[] nodes = [.. Enumerable.Range(1, 3).Select(n => new PlannedNode($"pg0{n}", $"10.0.0.1{n}", 5432, "/data", null))];
         var generated = new ClusterBlueprint("shop", "shop", 15, ["10.0.0.0/24"], nodes, IsAdopted: false).ToToml().Split("[[nodes]]")[0];
-        var documented = File.ReadAllText(Path.Combine(SourceTree.Root, "docs/how-to/manual-setup.md")).Split("@'")[1].Split("'@")[0];
+        var documented = File.ReadAllText(Path.Combine(SourceTree.Root, "docs/how-to/configure.md")).Split("@'")[1].Split("'@")[0];
 
         Assert.Equal(Options(generated).Where(line => !line.StartsWith("bin_directory", StringComparison.Ordinal)), Options(documented));
 

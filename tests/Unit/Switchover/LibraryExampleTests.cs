@@ -29,7 +29,8 @@ public sealed partial class LibraryExampleTests
 
     static string Read(string path) => File.ReadAllText(SourceTree.PathOf(path)).ReplaceLineEndings("\n");
 
-    static IEnumerable<string> Blocks(string page) => Block().Matches(Read($"docs/how-to/{page}")).Select(block => block.Groups[1].Value);
+    static IEnumerable<string> Blocks(string page) =>
+        Block().Matches(Read($"docs/reference/{page}")).Select(block => block.Groups[1].Value);
 
     [GeneratedRegex(@"^```(?:csharp|cs|c#)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Block();
