@@ -94,3 +94,40 @@ Describe 'The examples of <Command>' -Tag Cluster, Soak -ForEach $cases {
         }
     }
 }
+
+Describe 'The opening example of a page' {
+    BeforeDiscovery {
+        $here = 'docs/how-to/applications.md', 'docs/how-to/monitoring.md', 'docs/how-to/runbooks.md', 'docs/how-to/troubleshooting.md',
+            'docs/how-to/replication-slots.md', 'docs/how-to/settings.md', 'docs/how-to/failover.md', 'docs/how-to/database-move.md'
+
+        # The last three tests run the same commands with their own arguments. The others read the page.
+        $elsewhere = @{
+            'first-cluster' = 'Hosts/NewCluster.ps1'; 'backups' = 'Hosts/NewCluster.ps1'; 'restore' = 'Hosts/NewCluster.ps1'
+            'maintenance' = 'Hosts/HostEvents.ps1'; 'configure' = 'Hosts/ManualSetup.ps1'; 'major-upgrade' = 'MajorUpgrade.Tests.ps1'
+            'playground' = 'Runbook.Tests.ps1'; 'patroni' = 'Patroni.Tests.ps1'; 'pacemaker' = 'Pacemaker.Tests.ps1'
+        }
+        $others = Get-ChildItem "$Repository/docs/tutorial", "$Repository/docs/how-to" |
+            Where-Object { "docs/how-to/$($_.Name)" -notin $here -and (Get-Content $_ -First 1) -like '# *' } |
+            ForEach-Object { @{ Page = $_.BaseName; Runner = $elsewhere[$_.BaseName] } }
+    }
+
+    It 'runs in another test: <Page>' -ForEach $others {
+        Test-Path "$PSScriptRoot/$runner" -PathType Leaf | Should -BeTrue
+    }
+
+    It 'runs on a playground: <_>' -Tag Cluster, Soak -ForEach $here {
+        $opening = [regex]::Match((Get-Content -Raw "$Repository/$_"), '(?s)```powershell\n(.*?)```').Groups[1].Value
+        $opening | Should -Not -BeNullOrEmpty
+        $ConfirmPreference = 'None'
+        $connected = Connect-PgCluster $demo.ConfigFile
+        try {
+            Wait-Until { Test-PgFailover } 'the cluster to be calm'
+            $old, $new = if ($opening -match 'PgSwitchover') { New-DatabasePair }
+            $null = & ([scriptblock]::Create($opening)) 3>$null 4>$null 6>$null
+            if ($old) { Remove-DatabasePair $old $new }
+        }
+        finally {
+            Disconnect-PgCluster -Connection $connected
+        }
+    }
+}
