@@ -8,7 +8,9 @@
     A wave begins only if its clusters pass the health check. The script fails, and skips the later waves, if the work fails on a node or
     a cluster does not pass the check afterwards. Each cluster needs a file in a configuration folder; see about_PgCluster.
 .EXAMPLE
-    ./Invoke-PatchNight.ps1 staging, 'crm shop*' -WaitForRestart { ssh $_.Host 'sudo apt-get -y upgrade && sudo shutdown -r +1' 2>&1 }
+    ./Invoke-PatchNight.ps1 staging, 'crm shop*' -WaitForRestart {
+        ssh $_.Host 'sudo apt-get update && sudo DEBIAN_FRONTEND=noninteractive apt-get -y upgrade && sudo shutdown -r +1' 2>&1
+    }
 #>
 [CmdletBinding(SupportsShouldProcess)]
 param(
