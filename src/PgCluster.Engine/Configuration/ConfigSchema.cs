@@ -232,7 +232,7 @@ internal static class ConfigSchema
                 "Minimum age at which an open transaction is reported as a blocker of a pause." },
             { "max_archive_backlog", Integer("WAL segments", 0, int.MaxValue),
                 f => f.MaxArchiveBacklog, (f, v) => f with { MaxArchiveBacklog = v },
-                "Maximum number of WAL segments waiting to be archived. A planned failover is refused if there are more." },
+                "Number of WAL segments that may wait for the archiver before the checks report a backlog." },
         },
         new TableSection<HealthConfig>("health",
             "Health probes, and the vote of the health observers on each node.",

@@ -108,7 +108,7 @@ public sealed class DisasterTests
         Assert.NotEmpty(await original.Files.FindAsync(segment));
     }
 
-    /// <summary>Leaves the original powered off. The copy keeps its own port and passwords.</summary>
+    /// <summary>Leaves the original powered off. Playgrounds share one system identifier, so the copy accepts the data.</summary>
     private static async Task CopyDataAsync(BackupLab original, BackupLab copy)
     {
         var (data, verifier) = (copy.DataOf("pg01"), await copy.WriteAsync("SELECT rolpassword FROM pg_authid WHERE oid = 10"));
@@ -122,8 +122,6 @@ public sealed class DisasterTests
         await File.WriteAllTextAsync(data + "/postgresql.conf", configuration, Token);
         File.Delete(data + "/postmaster.pid");
         await copy.StartByHandAsync("pg01");
-        await copy.UntilNoLeaderAsync();
-        await BackupLab.SucceedAsync(await copy.Cluster.PrepareAsync(new InitializeRequest { Replace = true }, Token));
         await copy.Cluster.ResumeAsync("it@here", false, Token);
         await copy.WaitUntilLedAsync();
     }

@@ -55,10 +55,10 @@ public sealed class WayBackTests
         Assert.Contains("VIEW checkpoints in database app", report.Error, StringComparison.Ordinal);
     }
 
-    private static async Task<int> ReadAnnouncedAsync(MajorLab lab)
+    private static async Task<int?> ReadAnnouncedAsync(MajorLab lab)
     {
         await using var connection = new NpgsqlConnection(lab.ConnectionString("app"));
         await connection.OpenAsync(Token);
-        return connection.PostgreSqlVersion.Major;
+        return PostgresVersions.MajorOf(connection.PostgresParameters["server_version"]);
     }
 }
