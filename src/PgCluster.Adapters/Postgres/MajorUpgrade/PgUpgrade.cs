@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using PgCluster.Adapters.Backups;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 using static System.FormattableString;
