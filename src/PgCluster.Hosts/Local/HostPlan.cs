@@ -19,6 +19,8 @@ internal sealed class HostPlan(HostRoles host, HostOrder order, TimeProvider tim
 
     public List<(string Name, string Text, Func<CancellationToken, Task> Run)> Changes { get; } = [];
 
+    public bool ChangesAddress => Order.IsAdmitted && Before is { } before && before.Address != Host.Address;
+
     public bool IsRefused => !ClusterConnection.IsSound(Checks);
 
     /// <summary>True if the order declares the package of PostgreSQL that this host must have.</summary>

@@ -41,7 +41,7 @@ internal sealed class HostServices(HostPlan plan)
         }
 
         if (!plan.Order.KeepsStopped
-            && (plan.Changes.Count > earlier || !states.All(state => state is { IsEnabled: true, IsActive: true })))
+            && (plan.Changes.Count > earlier || plan.ChangesAddress || !states.All(state => state is { IsEnabled: true, IsActive: true })))
         {
             plan.Add("services", $"enable and start {string.Join(", ", Host.Units)}", StartAsync);
         }

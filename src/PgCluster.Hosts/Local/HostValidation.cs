@@ -6,7 +6,7 @@ internal static class HostValidation
     public static async Task<IEnumerable<PreflightCheck>> RunAsync(HostPlan plan, CancellationToken cancellationToken)
     {
         var files = Files(plan, plan.Host.Files.Select(file => file.Path));
-        return plan.Order.IsNewCluster || plan.Before is not { } before ? [files]
+        return plan.Order.IsNewCluster || plan.ChangesAddress || plan.Before is not { } before ? [files]
             : plan.Host.Node is null ? [files, .. ConfigChanges.Check(before, plan.Host)]
             : [
                 files, .. ConfigChanges.Check(before, plan.Host), .. Passphrase(plan, before.Config.Backup),

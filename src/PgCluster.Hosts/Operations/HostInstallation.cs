@@ -132,7 +132,7 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
     private IEnumerable<PreflightCheck?> CheckHost() =>
     [
         .. HostChecks.Run(_host.Survey, Fleet.NeedsOf(_roles, Server.Version)), .. _departures.SelectMany(Consequences),
-        .. _predecessor?.Name == Name ? Consequences(_predecessor) : [],
+        .. _predecessor?.Name == Name ? Consequences(Fleet.IsOurs(_host) ? _predecessor with { Host = _host } : _predecessor) : [],
         .. _roles.Node is null ? [] : HostChecks.Standby(_host.Survey, _model.Survey),
         .. _roles.Node is null ? [] : HostChecks.Databases(_host.Survey, Fleet.Needs),
         .. _roles.Node is null ? [] : RepositoryChecks.Shared(Folder.Config.Backup, [_model.Survey, _host.Survey]),
@@ -252,6 +252,7 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         var order = Fleet.Order(HostTask.Configure, Name) with
         {
             Model = model.Name,
+            IsAdmitted = true,
             Directories = _roles.Node is null ? [] : Directories,
             FollowsLogins = !files.Any(file => file.Path == _roles.Pooler?.TemplateFile),
 

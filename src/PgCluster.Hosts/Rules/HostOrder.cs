@@ -19,6 +19,9 @@ internal sealed record HostOrder(HostTask Task, string Name, string? Config)
 
     public bool IsNewCluster { get; init; }
 
+    /// <summary>True if the other hosts have admitted the host at the address in <see cref="Config"/>, which may be a new one.</summary>
+    public bool IsAdmitted { get; init; }
+
     /// <summary>True to let a new pooler, or one whose files are as they were generated, follow the server's logins.</summary>
     public bool FollowsLogins { get; init; }
 
