@@ -44,6 +44,12 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
             return control;
         }
 
+        // pg_controldata would print the zeros as values.
+        if (IsBlank(bytes))
+        {
+            throw new PgClusterException(Reason.PostgresUnavailable, $"'{path}' is damaged: it has no system identifier");
+        }
+
         var output = await ProgramRunner.RunCheckedAsync(
             new ProgramCommand(Path.Combine(findBinDirectory(), "pg_controldata"), ["-D", dataDirectory])
             {
@@ -53,6 +59,10 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
             Reason.PostgresUnavailable, ProgramTimeout, time, cancellationToken);
         return ParseText(output);
     }
+
+    /// <summary>False also for a file that a crash or a fault of the disk has emptied or zeroed.</summary>
+    internal static bool IsIn(string dataDirectory) =>
+        Path.Combine(dataDirectory, "global", "pg_control") is var path && File.Exists(path) && !IsBlank(File.ReadAllBytes(path));
 
     /// <summary>True for the file of a version that only its own pg_controldata can read.</summary>
     internal static bool HasUnknownLayout(ReadOnlySpan<byte> bytes) =>
@@ -120,6 +130,8 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
             Number("Latest checkpoint location", Lsn.Parse),
             Number("Latest checkpoint's TimeLineID", value => int.Parse(value, CultureInfo.InvariantCulture)));
     }
+
+    private static bool IsBlank(ReadOnlySpan<byte> bytes) => !MemoryMarshal.TryRead(bytes, out ulong identifier) || identifier == 0;
 
     private static bool HasValidChecksum(ReadOnlySpan<byte> bytes)
     {

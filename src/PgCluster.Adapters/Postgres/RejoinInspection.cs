@@ -41,7 +41,7 @@ internal sealed class RejoinInspection(
 
     private async Task<RejoinNode> InspectNodeAsync(CancellationToken cancellationToken)
     {
-        if (new FileInfo(server.InData("global/pg_control")) is not { Exists: true, Length: > 0 })
+        if (!ControlFile.IsIn(server.Options.DataDirectory))
         {
             return new RejoinNode { HasData = false };
         }

@@ -190,11 +190,12 @@ internal sealed class ServerStatusReader(
                         $"PostgreSQL is not initialized: the data directory {server.Options.DataDirectory} is "
                             + $"{(Directory.Exists(server.Options.DataDirectory) ? "empty" : "missing")}"
                 }
-                : File.Exists(server.InData(Path.Combine("global", "pg_control"))) ? status
+                : ControlFile.IsIn(server.Options.DataDirectory) ? status
                 : status with
                 {
                     Data = DataDirectoryState.Other,
                     Evidence = $"the data directory {server.Options.DataDirectory} is not empty, but contains no PostgreSQL cluster"
+                        + " (global/pg_control is missing or damaged)"
                 };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

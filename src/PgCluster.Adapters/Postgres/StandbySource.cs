@@ -149,7 +149,7 @@ internal sealed class StandbySource(
             return server.Kept().Keep(saved, move: false);
         }
 
-        if (!File.Exists(server.InData(Path.Combine("global", "pg_control"))))
+        if (!ControlFile.IsIn(server.Options.DataDirectory))
         {
             return null;
         }

@@ -22,6 +22,7 @@ public sealed class DisasterTests
         await ProgramRunner.RunCheckedAsync(
             new("find", [lab.DataOf("pg01"), lab.DataOf("pg02"), lab.DataOf("pg03") + "/global", "-mindepth", "1", "-delete"]),
             Reason.Internal, Poll.Budget, TimeProvider.System, Token);
+        await File.WriteAllBytesAsync(lab.DataOf("pg03") + "/global/pg_control", new byte[8192], Token);
         await lab.PowerOnAsync(lab.Names);
         await lab.UntilNoLeaderAsync();
 

@@ -52,10 +52,12 @@ public sealed class ServingOperationTests(ServingLab lab) : IClassFixture<Servin
         var scram = (await lab.PlanAsync(new() { RemoveRules = ["host all legacy all md5"] })).Plan;
         var plain = (await lab.PlanAsync(SettingsLab.Set(("ssl", "off")))).Plan;
         var unloaded = (await lab.PlanAsync(SettingsLab.Set(("shared_preload_libraries", "")))).Plan;
+        var full = (await lab.PlanAsync(SettingsLab.Set(("max_connections", "50"), ("superuser_reserved_connections", "49")))).Plan;
 
         Assert.Equal(["legacy"], Assert.Single(scram.Checks, check => check.Name == "AccessSessions").Objects);
         Assert.Contains(plain.Checks, check => check.Name == "AccessSessions" && check.Objects.Contains("legacy"));
         Assert.Contains(plain.Checks, check => check is { Name: "AccessMembers", Status: CheckStatus.Failed });
+        Assert.Contains(full.Checks, check => check.Name == "AccessSessions" && check.Objects.Contains("legacy"));
         Assert.Contains(unloaded.Checks, check => check is { Name: "SettingGuarantees", Status: CheckStatus.Warning });
     }
 

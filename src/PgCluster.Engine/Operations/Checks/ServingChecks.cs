@@ -14,7 +14,7 @@ internal static class ServingChecks
 
     private const string Expiry = "PasswordExpiry";
 
-    private const string LoginRemedy = "correct the role, the database or pg_hba.conf; if the refusal is intended, "
+    private const string LoginRemedy = "correct the role, the database, pg_hba.conf or the setting; if the refusal is intended, "
         + "terminate the sessions, and drop the role or reject it with Add-PgClusterAccess";
 
     private static readonly TimeSpan ExpiryNotice = TimeSpan.FromDays(7);
@@ -103,6 +103,6 @@ internal static class ServingChecks
          where role.Value is { CanLogIn: true, Password: not "none" } && role.Value.ValidSeconds < ExpiryNotice.TotalSeconds
          group role.Key by role.Value.ValidSeconds > 0 ? $"expire within {ExpiryNotice.Days} days" : "have expired" into roles
          select new PreflightCheck(Expiry, CheckStatus.Warning, $"the passwords of these roles {roles.Key}: {ServingRule.Listed(roles)}",
-             "run ALTER ROLE with a later VALID UNTIL, or with NOLOGIN") { Objects = [.. roles] })
+             "run ALTER ROLE with a later VALID UNTIL, or drop the role") { Objects = [.. roles] })
         .DefaultIfEmpty(new(Expiry, CheckStatus.Passed, $"no password expires within {ExpiryNotice.Days} days"));
 }

@@ -14,7 +14,7 @@ internal sealed class SettingsEffects(ClusterView view, SettingsProposal proposa
         from node in view.Nodes
         where node.AcceptsConnections
         let own = changes.Where(change => change.Node == node.Name && change.Action != SettingAction.None).ToLookup(change => change.Name)
-        from check in Logins(node, own["ssl"].FirstOrDefault()).Concat(own["shared_preload_libraries"].SelectMany(c => Libraries(node, c)))
+        from check in Logins(node, own).Concat(own["shared_preload_libraries"].SelectMany(c => Libraries(node, c)))
         group node.Name by check into nodes
         select nodes.Key with { Evidence = $"on {string.Join(", ", nodes)}, {nodes.Key.Evidence}" };
 
@@ -52,9 +52,15 @@ internal sealed class SettingsEffects(ClusterView view, SettingsProposal proposa
         select new PreflightCheck(SettingsChecks.Guarantees, CheckStatus.Warning,
             $"a database uses the library {library}, whose functions may fail unless it is preloaded", "drop its extension first");
 
-    private IEnumerable<PreflightCheck> Logins(NodeObservation node, SettingChange? ssl)
+    private static int Growth(IEnumerable<SettingChange> changes) =>
+        changes.Sum(change => int.TryParse(change.OldValue, out var old) && int.TryParse(change.NewValue, out var next) ? next - old : 0);
+
+    private IEnumerable<PreflightCheck> Logins(NodeObservation node, ILookup<string, SettingChange> changes)
     {
-        if (ssl is null && !proposal.WritesAccess)
+        var ssl = changes["ssl"].FirstOrDefault();
+        var addedSlots =
+            Growth(changes["max_connections"]) - Growth([.. changes["superuser_reserved_connections"], .. changes["reserved_connections"]]);
+        if (ssl is null && addedSlots >= 0 && !proposal.WritesAccess)
         {
             return [];
         }
@@ -67,6 +73,7 @@ internal sealed class SettingsEffects(ClusterView view, SettingsProposal proposa
         before = before with { AreRulesConfirmed = false };
         var after = before with
         {
+            FreeConnections = before.FreeConnections + addedSlots,
             OffersTls = ssl is null ? before.OffersTls : ssl.NewValue == "on",
             Rules = proposal.WritesAccess ? [.. Rules.Select(rule => rule.Fields)] : before.Rules,
         };
