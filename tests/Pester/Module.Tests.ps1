@@ -8,7 +8,7 @@ BeforeDiscovery {
         'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Position', 'Reason', 'Rule', 'WhatIf'
         'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'ExcludeNode', 'FailureDomain', 'HostName', 'Http', 'Install', 'LogFile', 'Name', 'NoFailover',
             'NoWait', 'Package', 'PoolerOnly', 'Port', 'Reason', 'Replace', 'TimeoutSec', 'Weight', 'WhatIf', 'Witness'
-        'Backup-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'Type', 'WhatIf'
+        'Backup-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'TakeOver', 'Type', 'WhatIf'
         'Compare-PgClusterSetting' = 'ConfigFile', 'Connection', 'Path'
         'Compare-PgDatabase'    = 'ExcludeTable', 'Limit', 'NoOwner', 'Schema', 'SourceUri', 'TargetUri', 'Verify'
         'Complete-PgClusterRestore' = 'ConfigFile', 'Confirm', 'Connection', 'SideServer', 'WhatIf'

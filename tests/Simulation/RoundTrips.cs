@@ -10,7 +10,8 @@ namespace PgCluster.Tests.Simulation;
 /// </summary>
 internal static class RoundTrips
 {
-    private const int Seeds = 7;
+    // The count of a single seed has a standard deviation of about 1.4, and any new timer changes what a seed does.
+    private const int Seeds = 41;
 
     private static readonly (TimeSpan Near, TimeSpan Far) Distances = (Ms(40), Ms(100));
 

@@ -28,6 +28,7 @@ public sealed class SeedTests
         Assert.Contains("scenarios, 0 failed", await Simulator.RunAsync("scenarios", $"{SeedsPerScenario}"));
 
     [Fact]
+    [Trait("Run", "all")]
     public async Task No_failover_needs_more_round_trips_than_before()
     {
         var counts = (await Simulator.RunAsync("round-trips")).Trim().Split('\n').Select(line => line.Split(' '))
