@@ -16,6 +16,7 @@ Describe 'Applications that need a locale and an extension' -Tag Cluster -Skip:(
     It 'work after a replacement, a failover to that host, a change of address, and the loss of all hosts' {
         $seen.Results | Should -Be (@('t ä') * 4)
         $seen.Rows | Should -Be 4
+        $seen.MovedRules | Should -Be '10.0.0.23/32'
         $seen.AfterMove | Should -BeNullOrEmpty
         $seen.AfterRestore | Should -BeNullOrEmpty
     }

@@ -31,6 +31,10 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
 
     private IReadOnlyList<ManagedHost> OtherNodes => [.. Fleet.Nodes.Where(other => other != _host)];
 
+    /// <summary>A host that only changes its address keeps its pg_hba.conf. A new one gets the file with its base backup.</summary>
+    private IReadOnlyList<ManagedHost> NodesWithRules =>
+        _roles.Node is not null && Fleet.IsOurs(_host) ? [.. OtherNodes, _host] : OtherNodes;
+
     /// <summary>Null if the cluster has the node at its new address, or if the host is not a node.</summary>
     private AddNodeRequest? Membership =>
         _roles.Node is not { } added || Running.Any(n => n.Name == Name && n.Host == added.Host) ? null : node with
@@ -178,8 +182,8 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         AddSave($"add {Name} to {Folder.ConfigFile}, and issue its certificates", SaveHost);
         AddUsers(enforces: false);
         AddMembers(_members);
-        AddEach("access", $"add pg_hba.conf entries for {_roles.Address}", _roles.Witness is null ? OtherNodes : [],
-            name => Fleet.Order(HostTask.Admit, name) with { Subject = Name, Model = name });
+        AddEach("access", $"add pg_hba.conf entries for {_roles.Address}", _roles.Witness is null ? NodesWithRules : [],
+            name => Fleet.Order(HostTask.Admit, name) with { Subject = Name, Model = name == Name ? _model.Name : name });
         Add("services", "copy the configuration, and start the services", [Name], StartAsync);
         AddRollout(Fleet.Names.Except([Name]));
         Add("stream", $"wait until {Name} has the data and is streaming", node.Wait && _roles.Node is not null ? [Name] : [],
@@ -199,7 +203,7 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         {
             AddFailover(_predecessor);
             AddUninstall(_predecessor);
-            AddForget(_predecessor, OtherNodes);
+            AddForget(_predecessor, NodesWithRules);
         }
         else if (_predecessor is not null)
         {

@@ -91,7 +91,10 @@ internal abstract class HostListOperation(HostRequest request, TimeProvider time
 
     protected void AddForget(Departure departure, IReadOnlyList<ManagedHost> nodes) => AddEach(
         "access", $"remove the pg_hba.conf entries for {departure.Roles?.Address}", departure.Roles is { Witness: null } ? nodes : [],
-        name => Fleet.Order(HostTask.Forget, name) with { Subject = departure.Name, Model = name });
+        name => Fleet.Order(HostTask.Forget, name) with
+        {
+            Subject = departure.Name, Model = name == departure.Name ? nodes[0].Name : name,
+        });
 
     protected void AddMembers(IReadOnlyDictionary<string, Uri> wanted) => Add(
         "etcd", $"run etcd on {string.Join(", ", wanted.Keys)}", wanted.Count > 0 ? null : [],

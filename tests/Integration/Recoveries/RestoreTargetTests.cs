@@ -34,7 +34,7 @@ public sealed class RestoreTargetTests(SingleBackupLab lab) : IClassFixture<Sing
         var report = await (await lab.PlanAsync(during)).RunAsync(null, Token);
 
         Assert.Equal(OperationOutcome.RolledBack, report.Outcome);
-        Assert.Contains("invalid database", report.Error, StringComparison.Ordinal);
+        Assert.Contains("database broken", report.Error, StringComparison.Ordinal);
         Assert.NotNull((await lab.PlanAsync(during)).Plan.Refusal);
         Assert.Null((await lab.Cluster.PrepareAsync(To(during) with { Force = true }, null, Token)).Plan.Refusal);
         Assert.Single((await lab.Cluster.Backups.RemoveSideServersAsync(Token)).Removed);

@@ -46,6 +46,7 @@ Wait-Until { Test-Program { ssh -o ConnectTimeout=1 10.0.0.23 true } } 'the new 
 $null = Add-PgClusterNode pg03 10.0.0.23 -Install -Replace pg03
 $seen.Results += Get-ApplicationResult pg03
 $seen.AfterMove = Get-Problem
+$seen.MovedRules = ssh 10.0.0.23 'find /var/lib/postgresql -name pg_hba.conf -exec grep -ho "10.0.0..3/32" {} +' | Sort-Object -Unique
 
 Invoke-AsPostgres "ALTER SYSTEM SET lock_timeout = '77s'"
 $null = Set-PgClusterSetting @{ max_connections = 150 }
