@@ -96,10 +96,10 @@ internal sealed partial class ClusterConnection
     }
 
     /// <summary>Asks every running node what an application would get from it.</summary>
-    internal async Task<ClusterView> TryServingAsync(CancellationToken cancellationToken)
+    internal async Task<ClusterView> TryServingAsync(TrialScope scope, CancellationToken cancellationToken)
     {
         var observer = (await _sites.NowAsync(cancellationToken)).Observer;
-        return await observer.TryServingAsync(await observer.ObserveAsync(cancellationToken), cancellationToken);
+        return await observer.TryServingAsync(await observer.ObserveAsync(cancellationToken), cancellationToken, scope);
     }
 
     /// <summary>Only the results of the selected checks are valid.</summary>

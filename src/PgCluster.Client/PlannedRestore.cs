@@ -16,7 +16,9 @@ internal sealed class PlannedRestore(RestoreOperation operation) : IOperation<Re
 
     private string Reached => Server?.ReachedAt is { } at ? RestorableRanges.Text(at) : Details.Target;
 
-    public string Change =>
+    public string Change => operation.HasReplaced ? $"Finish the restore of cluster '{Plan.Cluster}' to {Details.Target}" : NewRestore;
+
+    private string NewRestore =>
         $"Restore {(Plan.To is null ? $"a side server of cluster '{Plan.Cluster}'" : $"cluster '{Plan.Cluster}'")} to {Details.Target}, "
         + $"from backup {Details.Label} on {Details.Node}. This discards {Details.Discards}{operation.Effect}. "
         + (Details.ExpectedSeconds is { } seconds

@@ -6,12 +6,17 @@ internal static class HostValidation
     public static async Task<IEnumerable<PreflightCheck>> RunAsync(HostPlan plan, CancellationToken cancellationToken)
     {
         var files = Files(plan, plan.Host.Files.Select(file => file.Path));
-        return plan.Order.IsNewCluster || plan.ChangesAddress || plan.Before is not { } before ? [files]
-            : plan.Host.Node is null ? [files, .. ConfigChanges.Check(before, plan.Host)]
-            : [
-                files, .. ConfigChanges.Check(before, plan.Host), .. Passphrase(plan, before.Config.Backup),
-                .. await ProgramsAsync(plan, cancellationToken), .. await PasswordsAsync(plan, before.Config, cancellationToken),
-            ];
+        if (plan.Order.IsNewCluster || plan.Before is not { } before)
+        {
+            return [files];
+        }
+
+        PreflightCheck[] checks = [files, .. ConfigChanges.Check(before, plan.Host, plan.ChangesAddress)];
+        return plan.Host.Node is null ? checks :
+        [
+            .. checks, .. Passphrase(plan, before.Config.Backup), .. await ProgramsAsync(plan, cancellationToken),
+            .. await PasswordsAsync(plan, before.Config, cancellationToken),
+        ];
     }
 
     public static PreflightCheck Files(HostPlan plan, IEnumerable<string> paths) =>

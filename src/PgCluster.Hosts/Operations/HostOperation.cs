@@ -66,9 +66,9 @@ internal abstract class HostOperation : Operation
             ? Fleet.Names
             : await Store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken);
         Fleet.PostgresVersion = (await Store.ReadStateAsync(cancellationToken)).Cluster?.MajorVersion;
-        Fleet.Needs = await ClusterConnection.OrNullAsync(Tasks.ReadNeedsAsync(cancellationToken));
         Pass(Folder.Revisions.Check("etcd", await Store.ReadRevisionAsync(cancellationToken)));
         Verification.Before = await ClusterConnection.OrNullAsync(Tasks.UseAsync(cluster => cluster.CheckAsync(cancellationToken)));
+        Fleet.Needs = await ClusterConnection.OrNullAsync(Tasks.ReadNeedsAsync(cancellationToken));
         Pass(await Store.CheckLockAsync(cancellationToken) is { } held
             ? held with { Status = CheckStatus.Warning, Remedy = "the hosts are changed when that operation has finished" }
             : null);

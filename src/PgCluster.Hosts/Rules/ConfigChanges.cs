@@ -8,9 +8,10 @@ internal static class ConfigChanges
         Values(before).Except(Values(after)).Concat(Values(after).Except(Values(before))).Select(value => value.Name).Distinct();
 
     /// <summary>Refuses the changes after which the daemons would no longer find their cluster, server or pooler.</summary>
-    public static IEnumerable<PreflightCheck> Check(HostRoles before, HostRoles after)
+    public static IEnumerable<PreflightCheck> Check(HostRoles before, HostRoles after, bool changesAddress = false)
     {
-        foreach (var (option, value) in Fixed(before).Except(Fixed(after)).Where(option => option.Value is not null))
+        var changed = Fixed(before).Except(Fixed(after)).Concat(changesAddress ? [] : Addresses(before).Except(Addresses(after)));
+        foreach (var (option, value) in changed.Where(option => option.Value is not null))
         {
             yield return new("FixedOption", CheckStatus.Failed, $"{option} of the running host {before.Name} cannot be changed",
                 $"set it back to {value}; to move a node, replace its host with Add-PgClusterNode -Install -Replace",
@@ -24,11 +25,14 @@ internal static class ConfigChanges
         }
     }
 
+    private static (string Option, object? Value)[] Addresses(HostRoles host) =>
+        [("nodes.host", host.Node?.Host), ("nodes.agent", host.Node?.Agent), ("witnesses.host", host.Witness?.Host)];
+
     private static (string Option, object? Value)[] Fixed(HostRoles host) =>
     [
         ("cluster.name", host.Config.Name), ("cluster.manager", host.Config.Manager), ("etcd.namespace", host.Config.Etcd.Namespace),
-        ("etcd.primary_key", host.Config.Etcd.PrimaryKey), ("nodes.host", host.Node?.Host), ("nodes.port", host.Node?.Port),
-        ("nodes.agent", host.Node?.Agent), ("nodes.data_directory", host.Node?.DataDirectory), ("witnesses.host", host.Witness?.Host),
+        ("etcd.primary_key", host.Config.Etcd.PrimaryKey), ("nodes.port", host.Node?.Port),
+        ("nodes.data_directory", host.Node?.DataDirectory),
         ("poolers.name", host.Pooler?.Name), ("poolers.port", host.Pooler?.Port), ("poolers.config_file", host.Pooler?.ConfigFile),
         ("poolers.template_file", host.Pooler?.TemplateFile), ("poolers.socket_directory", host.Pooler?.SocketDirectory),
     ];

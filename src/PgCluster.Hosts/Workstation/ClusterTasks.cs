@@ -50,14 +50,13 @@ internal sealed class ClusterTasks(ClusterFolder folder, HostRequest request, Ti
         return !import.Plan.HasNothingToDo && ErrorOf(await import.RunAsync(null, token)) is { } error ? throw error : import;
     });
 
-    /// <summary>Null if no node could be tried.</summary>
+    /// <summary>Uses the trials of the preceding checks. Null if no node could be tried.</summary>
     public Task<DatabaseNeeds?> ReadNeedsAsync(CancellationToken token) => UseAsync(async cluster =>
-        (await cluster.TryServingAsync(token)).Nodes.Select(node => node.Serving?.Needs).OfType<DatabaseNeeds>().ToArray() is [_, ..] needs
-            ? DatabaseNeeds.Of(needs)
-            : null);
+        (await cluster.TryServingAsync(TrialScope.Unproven, token)).Nodes.Select(node => node.Serving?.Needs).OfType<DatabaseNeeds>()
+            .ToArray() is [_, ..] needs ? DatabaseNeeds.Of(needs) : null);
 
     public Task<string> VerifyServingAsync(string node, CancellationToken token) =>
-        UseAsync(async cluster => ServingChecks.Require(await cluster.TryServingAsync(token), node));
+        UseAsync(async cluster => ServingChecks.Require(await cluster.TryServingAsync(TrialScope.All, token), node));
 
     public Task RestartPendingAsync(CancellationToken token) => RunAsync(
         async cluster =>

@@ -14,7 +14,7 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
 
     public static TheoryData<string, string> Cases =>
         new MatrixTheoryData<string, string>(["client", "agent", "server"], ["recover", "replace", "start", "reinitialize"])
-            .InSoakExcept(("agent", "recover"), ("agent", "start"), ("client", "start"));
+            .InSoakExcept(("agent", "recover"), ("agent", "start"));
 
     [Theory]
     [MemberData(nameof(Cases))]
@@ -52,6 +52,34 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.Cluster.Backups.CompleteRestoreAsync(Token);
         await Poll.UntilAsync("no restored copy is left", () => !Directory.Exists(data + ".pgcluster-restore"));
         await lab.UntilAllAsync("SELECT name FROM state", isRestored ? "restored" : "old");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true, Traits = ["Run", "soak"])]
+    public async Task A_command_that_is_repeated_after_the_replacement_keeps_the_new_commits(bool undoes)
+    {
+        await lab.WriteAsync("DROP TABLE IF EXISTS state; CREATE TABLE state AS SELECT 'restored' AS name");
+        await lab.BackUpAsync(BackupType.Incremental);
+        var target = await lab.NowAsync();
+        await lab.WriteAsync("UPDATE state SET name = 'old'");
+        await (undoes ? lab.RestoreAsync(target) : Task.CompletedTask);
+        await lab.UntilNoRequestAsync();
+        using var client = lab.StartCommandLine("restore", undoes ? "--undo" : $"--to={target}", "--yes", "--json");
+        await client.BreakAtAsync("step start Run");
+        client.Kill();
+        await lab.UntilAllAsync("SELECT name FROM state", undoes ? "old" : "restored");
+        await lab.WaitUntilLedAndSoundAsync();
+        await lab.WriteAsync("UPDATE state SET name = 'new'");
+
+        await lab.RestoreAsync(BackupLab.To(undoes ? null : target) with { Undo = undoes });
+
+        Assert.Equal("new", await lab.WriteAsync("SELECT name FROM state"));
+        var restore = (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Restore!;
+        Assert.NotNull(await lab.Store.GetAsync(StoreKeys.History + restore.Id, Token));
+        await lab.UntilNoRequestAsync();
+        Assert.Contains((await lab.PlanAsync(target)).Plan.Steps, step => step.PointOfNoReturn);
+        await lab.CompleteAsync();
     }
 
     [Fact]

@@ -104,6 +104,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
             CopyOf = StanzaRule.IsOnlyRead(node.Config, node.Restore) ? StanzaRule.AddressOf(node.Config) : null,
             HadLeader = (state.Leader?.Node ?? node.Self.Name) != node.Self.Name ? true : null,
             IsInPlace = recovery.IsInPlace ? true : null,
+            Order = recovery.State!.Order,
         };
     }
 

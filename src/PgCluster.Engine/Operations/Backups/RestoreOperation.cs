@@ -40,12 +40,19 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
     /// <summary>A sentence on what happens to the nodes, to follow another one; empty for an ordinary restore.</summary>
     public string Effect { get; private set; } = "";
 
+    public bool HasReplaced => _record is not null;
+
     private RestorePlanner Planner => new(Cluster, request, Certificate);
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         var assessment = await Planner.AssessAsync(zone, cancellationToken);
-        _details = assessment.Plan;
+        (_details, _record) = (assessment.Plan, assessment.Interrupted);
+        if (_record is not null)
+        {
+            return Plan = CreatePlan(_details.Operation, () => AddFinalSteps(assessment)) with { Id = _record.Id };
+        }
+
         Effect = request.SideServer ? ""
             : assessment.Order.IsInPlace ? $". In place: {_details.Node} becomes the primary, and no node keeps its current data files"
             : (_details.Operation.From ?? _details.Node) != _details.Node ? $". {_details.Node} becomes the primary"
@@ -92,14 +99,22 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
         Step("recheck", "verify that the primary can still be stopped", null, CheckpointTimeout, ct => RecheckAsync(assessment, ct));
         Step("replace", "record in etcd that the side server replaces the cluster (all sessions are terminated)", [node],
             CheckpointTimeout, ct => ReplaceAsync(order.Id, ct), pointOfNoReturn: true);
-        var kept = order.IsInPlace ? "the other nodes then delete their data" : "its old data directory is kept";
+        AddFinalSteps(assessment);
+    }
+
+    private void AddFinalSteps(RestoreAssessment assessment)
+    {
+        var (node, view) = (Details.Node, assessment.View);
+        var standbys = RestoreChecks.StandbysOf(view, node);
+        var kept = assessment.Order.IsInPlace ? "the other nodes then delete their data" : "its old data directory is kept";
         Step("start", $"wait until {node} runs as the primary; {kept}", [node], UnlimitedTimeout, async ct =>
         {
             var evidence = await WaitAsync([node], NodeRole.Primary, ct);
             _hasStarted = true;
             return evidence;
-        });
-        foreach (var damaged in view.Nodes.Where(RestoreChecks.IsDamaged).Select(other => other.Name).Intersect(standbys))
+        }, lasting: true);
+        var idle = view.Nodes.Where(other => assessment.Interrupted is null || other.Node.Job is null);
+        foreach (var damaged in idle.Where(RestoreChecks.IsDamaged).Select(other => other.Name).Intersect(standbys))
         {
             Step("repair", "replace the damaged data directory with a base backup", [damaged], UnlimitedTimeout,
                 ct => RepairAsync(damaged, ct));

@@ -18,8 +18,13 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
     public async Task<RestoreAssessment> AssessAsync(TimeZoneInfo zone, CancellationToken cancellationToken)
     {
         var (order, target) = RestoreTargetText.Read(request, Guid.NewGuid().ToString("n"), cluster.Time.GetUtcNow(), zone);
-        order = request.Undo ? await OfReplacedDataAsync(order, cancellationToken) : order;
         var view = await new ClusterObserver(cluster).ObserveAsync(cancellationToken);
+        if (!request.SideServer && await InterruptedRestore.FindAsync(cluster, view, order, cancellationToken) is { } interrupted)
+        {
+            return InterruptedRestore.Assess(interrupted, view, target);
+        }
+
+        order = request.Undo ? await OfReplacedDataAsync(order, cancellationToken) : order;
         var node = ChooseNode(view);
         var survey = await SurveyAsync(node.Name, view, cancellationToken);
         order = SystemChoice.Resolve(order, survey);
@@ -33,7 +38,8 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
         // A second call continues with the server that the first one left, so what was inspected is what replaces the cluster.
         var state = await cluster.Peers.Backups(node.Name).GetRecoveryAsync(cancellationToken);
         var running = state is { IsUnfinished: true } ? state : null;
-        var continues = running is not null && running.Order with { Id = order.Id, IsInPlace = order.IsInPlace } == order;
+        var continues = running is not null
+            && running.Order with { Id = order.Id, IsInPlace = order.IsInPlace, IsUndo = order.IsUndo } == order;
         (order, var server) = continues ? (running!.Order, running.Server) : (order, null);
         var test = view.Store.HasQuorum ? (await BackupRecords.ReadAsync(cluster.Store, cancellationToken)).Test : null;
         var scheduled = view.Store.HasQuorum ? await Schedule.ReadAsync(cluster.Store, cancellationToken) : [];
@@ -131,4 +137,7 @@ internal sealed record RestoreAssessment(
 {
     /// <summary>Null unless the backup is from the other side of a major upgrade.</summary>
     public RestoreVersionChecks? Versions { get; init; }
+
+    /// <summary>The restore that has already replaced the cluster; null for a new restore.</summary>
+    public RestoreRecord? Interrupted { get; init; }
 }

@@ -24,8 +24,11 @@ internal static class CandidateRule
         var newestTimeline = nodes.Where(n => !IsPrimary(n, primary) && !n.Node.NoFailover && n.Postgres?.ApplyDelayMs is not > 0)
             .Where(n => n.Node.Role != NodeRole.Primary).Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
         var judged = nodes.Select(n => (Node: n, Objections: Objections(n, primary, forced, maxLagBytes, newestTimeline))).ToArray();
+
+        // A node that was not tried is assumed to have the primary's faults.
         var ranked = judged.Where(j => j.Objections.Count == 0).Select(j => j.Node)
-            .OrderBy(n => n.ServingFaults).ThenBy(n => RankingKeyOf(n, forced), NodePreference.InPlaceOf(primary?.Node.FailureDomain))
+            .OrderBy(n => (n.Serving is null ? primary : n)?.ServingFaults).ThenBy(n => n.Serving is null)
+            .ThenBy(n => RankingKeyOf(n, forced), NodePreference.InPlaceOf(primary?.Node.FailureDomain))
             .Select((n, i) => new CandidateVerdict(n.Name, true, i + 1, [Describe(n)]));
         var rejected = judged.Where(j => j.Objections.Count > 0).OrderBy(j => j.Node.Name, StringComparer.Ordinal)
             .Select(j => new CandidateVerdict(j.Node.Name, false, 0, j.Objections));

@@ -47,6 +47,9 @@ internal sealed record RecoveryOrder(string Id, string Purpose)
 
     /// <summary>The side server to copy.</summary>
     public RestoredServer? Source { get; init; }
+
+    /// <summary>True when the target is the data that the restore before this one has replaced.</summary>
+    public bool? IsUndo { get; init; }
 }
 
 /// <summary>The recovery that an agent runs, or ran last. An agent runs one at a time.</summary>
@@ -97,6 +100,9 @@ internal sealed record RestoreRecord(string Id, string Node, int Timeline, strin
 
     /// <summary>True when every node deletes its replaced relation files before it is reinitialized.</summary>
     public bool? IsInPlace { get; init; }
+
+    /// <summary>The recovery that has produced the restored data; null from 0.3.0 or earlier.</summary>
+    public RecoveryOrder? Order { get; init; }
 
     /// <summary>True when the server has data from before the restore. It must not run, vote or become the leader.</summary>
     public bool Replaces(PostgresStatus server) => server.SystemIdentifier == SystemIdentifier
