@@ -35,6 +35,21 @@ static partial class HelpWriter
         root.Save(writer);
     }
 
+    /// <summary>Makes each page a topic of Get-Help, such as about_PgGuide_backups. A page without a title only links to another.</summary>
+    public static void WriteGuides(string folder, string target)
+    {
+        foreach (var page in Directory.EnumerateFiles(folder, "*.md"))
+        {
+            var topic = $"about_PgGuide_{Path.GetFileNameWithoutExtension(page)}";
+            if (File.ReadAllText(page) is ['#', ' ', .. var text])
+            {
+                File.WriteAllText(
+                    Path.Combine(target, topic + ".help.txt"),
+                    $"TOPIC\n    {topic}\n\nSHORT DESCRIPTION\n    {Link().Replace(text, "$1")}");
+            }
+        }
+    }
+
     static XElement Topic(string file, string common)
     {
         var name = Path.GetFileNameWithoutExtension(file);

@@ -56,6 +56,9 @@ sealed partial class Packer(Repository repository, TextWriter log)
 
         await StampAsync(Path.Combine(target, "PgCluster.psd1"), cancellationToken);
 
+        ViewWriter.Write(Path.Combine(target, "Views.xml"), Path.Combine(target, "PgCluster.Format.ps1xml"));
+        File.Delete(Path.Combine(target, "Views.xml"));
+        HelpWriter.WriteGuides(repository.Path("docs", "how-to"), Path.Combine(target, "en-US"));
         HelpWriter.Write(repository.Path("docs", "reference", "cmdlets"), Path.Combine(target, "en-US", "PgCluster.Cmdlets.dll-Help.xml"));
 
         var bin = Path.Combine(target, "bin");

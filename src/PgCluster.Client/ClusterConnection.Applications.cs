@@ -30,6 +30,6 @@ internal sealed partial class ClusterConnection
     public async Task QueryAsync(string node, QueryRequest request, CancellationToken cancellationToken)
     {
         var config = (await _sites.NowAsync(cancellationToken)).Config;
-        await UserQuery.RunAsync(config.Node(node), config.Postgres, request, cancellationToken);
+        await UserQuery.RunAsync(config.Node(node), config, request, cancellationToken);
     }
 }

@@ -115,6 +115,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     {
         var site = await _sites.NowAsync(cancellationToken);
         var view = await site.Observer.ObserveAsync(cancellationToken);
+        await _sites.ThrowIfLockedOutAsync(view.Store.HasQuorum || view.Nodes.Any(node => node.Answers), cancellationToken);
         var suspension = view.Store.HasQuorum ? await Suspension.ReadAsync(_store, cancellationToken) : null;
         return new ClusterSummary
         {
@@ -174,6 +175,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         var reading = FindSuspensionAsync("", force: true, patience.Token);
         var nodes = await GetNodesAsync(cancellationToken);
         patience.CancelAfter(TimeSpan.FromMilliseconds(500));
+        await _sites.ThrowIfLockedOutAsync(nodes.Any(node => node.State != NodeState.Unreachable), cancellationToken);
         await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return (nodes, reading.IsCompletedSuccessfully ? await reading : null);
     }
@@ -185,8 +187,12 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         [.. (await _sites.NowAsync(cancellationToken)).Config.Nodes.Select(n => n.Name)];
 
     /// <summary>Every pooler, configured or registered; one that does not answer is a row with a state.</summary>
-    public async Task<IReadOnlyList<PoolerInfo>> GetPoolersAsync(CancellationToken cancellationToken) =>
-        [.. (await (await _sites.NowAsync(cancellationToken)).Observer.ObservePoolersAsync(cancellationToken)).Select(p => p.Pooler)];
+    public async Task<IReadOnlyList<PoolerInfo>> GetPoolersAsync(CancellationToken cancellationToken)
+    {
+        var poolers = await (await _sites.NowAsync(cancellationToken)).Observer.ObservePoolersAsync(cancellationToken);
+        await _sites.ThrowIfLockedOutAsync(poolers.Any(one => one.Pooler.State != PoolerState.Unreachable), cancellationToken);
+        return [.. poolers.Select(one => one.Pooler)];
+    }
 
     /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
     /// <param name="actor">user@host of who asks.</param>

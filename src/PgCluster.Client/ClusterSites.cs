@@ -69,6 +69,23 @@ internal sealed class ClusterSites : IAsyncDisposable
         }
     }
 
+    /// <summary>To a client whose credential is refused, a healthy cluster would seem to be down.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>: no daemon responds, and etcd refuses us.</exception>
+    public async Task ThrowIfLockedOutAsync(bool anyResponds, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(_file.Failover.HealthCheckTimeout, _time, cancellationToken);
+        var reading = anyResponds ? Task.CompletedTask : Members.ReadAsync(_store, limit.Token);
+        await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (reading.Exception?.InnerException is PgClusterException { Reason: Reason.AccessDenied } refusal)
+        {
+            throw new PgClusterException(
+                Reason.AccessDenied, $"the credential for cluster '{_file.Name}' is revoked, expired or wrong: {refusal.Message}", refusal)
+            {
+                Remedy = "get the current cluster directory, or a new credential from Export-PgClusterCredential",
+            };
+        }
+    }
+
     /// <summary>Keeps the store current until cancelled, if the cluster has no agents that do so.</summary>
     public Task TrackAsync(Action<string> warn, CancellationToken cancellationToken) =>
         Last.Agentless?.TrackAsync(_store, warn, cancellationToken) ?? Task.Delay(Timeout.InfiniteTimeSpan, _time, cancellationToken);

@@ -1,11 +1,15 @@
 using System.Text;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client;
 
 /// <summary>What the cmdlets and the commands for settings have in common.</summary>
 internal static class SettingsPresentation
 {
+    /// <summary>False for a setting that another cluster must not get.</summary>
+    public static bool IsCopied(string name) => SettingPolicy.IsMerged(name, null);
+
     /// <summary>True when the change weakens a guarantee or locks clients out.</summary>
     public static bool NeedsConfirmation(OperationPlan plan) =>
         plan.Checks.Any(check => check is { Status: CheckStatus.Warning, Name: SettingsChecks.Guarantees or AccessChecks.Sessions });

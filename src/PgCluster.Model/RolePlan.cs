@@ -58,7 +58,7 @@ public sealed record RoleChange
     public IReadOnlyList<string> Otherwise { get; init => field = ValueList.Of(value); } = ValueList.Empty<string>();
 
     /// <inheritdoc/>
-    public override string ToString() => $"{Node}: {From} -> {To}";
+    public override string ToString() => Kind == RoleChangeKind.MovePrimary ? $"{Node}: becomes the primary" : $"{Node}: {From} -> {To}";
 }
 
 /// <summary>The kinds of step in a role plan.</summary>

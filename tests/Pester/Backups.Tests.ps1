@@ -86,7 +86,7 @@ Describe 'A restore' -Tag Cluster {
         Invoke-Sql 'DROP TABLE orders'
         (Restore-PgCluster $before -WhatIf).Target | Should -Not -Match assumed
         $plan, $restore = Invoke-Example Restore-PgCluster $before.ToString('HH:mm:ss.fff')
-        $plan | Out-String -Width 200 | Should -Match '(?s)assumed.*about \d+ s.*every commit after'
+        $plan | Out-String -Width 200 | Should -Match '(?s)assumed.*ExpectedSeconds : \d+.*every commit after'
         $restore[-1].Outcome | Should -Be Succeeded
         Invoke-Sql 'SELECT count(*) FROM orders' | Should -Be 100
     }

@@ -121,7 +121,7 @@ Describe 'A cluster' -Tag Cluster {
         $nodes[0].Votes | ForEach-Object { $_.SuccessAgeSeconds | Should -BeLessThan 10 }
         (Get-PgNodeHealth pg0[23]).Name | Should -Be 'pg02', 'pg03'
         (Get-PgClusterNode pg02 | Get-PgNodeHealth).Name | Should -Be 'pg02'
-        ($nodes | Out-String) | Should -Match '(?m)^pg01\s+Healthy\s+Healthy\s+3/3, 2 needed\s+Normal'
+        ($nodes | Out-String) | Should -Match '(?m)^pg01\s+Healthy\s+Healthy\s+3\s+2\s+Normal'
         (Get-ErrorOf { Get-PgNodeHealth nobody -ErrorAction Stop }).FullyQualifiedErrorId | Should -Be 'NodeNotFound,PgCluster.Commands.GetPgNodeHealthCommand'
     }
 
@@ -207,7 +207,7 @@ Describe 'A cluster' -Tag Cluster {
     It 'says which losses every acknowledged commit outlives' {
         $summary = Get-PgCluster
         $summary.SynchronousMode | Should -Be 'Manual'
-        ($summary | Format-Table | Out-String) | Should -Match 'Manual: pg0'
+        ($summary | Format-Table | Out-String) | Should -Match 'Manual +3 +3'
         $primary = Get-Primary
         $verdicts = Test-PgDurability
         $verdicts | Should -BeOfType PgCluster.DurabilityVerdict
@@ -526,7 +526,7 @@ Describe 'A pooler' -Tag Cluster {
         }
 
         (Get-PgPooler).State | Sort-Object -Unique | Should -Be 'Active'
-        ($done | Format-Table | Out-String) | Should -Match 'Clients kept'
+        ($done | Format-Table | Out-String) | Should -Match 'ClientsKept'
     }
 
     It 'that is paused is not restarted, nor are those behind it' {

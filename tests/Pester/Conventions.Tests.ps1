@@ -57,11 +57,15 @@ Describe 'Every cmdlet' {
     }
 
     It 'that takes nodes completes them from -ConfigFile, in any letter case' {
-        $takers = $cmdlets | Where-Object { $_.Parameters.Values.Aliases -contains 'Node' }
+        $takers = $cmdlets | Where-Object { $_.Parameters.Values.Aliases -contains 'Node' -and $_.Verb -ne 'Add' }
         $takers.Count | Should -BeGreaterThan 10
         foreach ($cmdlet in $takers) {
             Get-Completion "$cmdlet -ConfigFile '$shop' -Node PG" | Should -Be 'pg01' -Because $cmdlet.Name
         }
+    }
+
+    It 'accepts -Node where -Name is a node' {
+        $cmdlets.Where{ $_.Parameters['Name'].Attributes.Kind -eq 'node' -and $_.Parameters.Name.Aliases -notcontains 'Node' } | Should -BeNullOrEmpty
     }
 
     It 'shows whose rows it returns' {
@@ -73,7 +77,7 @@ Describe 'Every cmdlet' {
 
     It 'has help in plain words, without Markdown' {
         $odd = '`|All when it is not given|without wildcard\b|\bmend\b|comes?\s+to work|be followed|is so already|warned of'
-        (Get-ChildItem (Join-Path $module.ModuleBase 'en-US') | Select-String $odd).Line | Should -BeNullOrEmpty
+        (Get-ChildItem (Join-Path $module.ModuleBase 'en-US') -Exclude about_PgGuide* | Select-String $odd).Line | Should -BeNullOrEmpty
         Get-Help Get-PgCluster -Examples | Out-String | Should -Match '\n\s*\n\s*Example 2'
     }
 }
@@ -158,6 +162,13 @@ Describe 'The target of a cmdlet' {
         (Get-PgClusterSession).Cluster | Should -Be 'a'
     }
 
+    It 'is each cluster of a list once' {
+        (Get-PgClusterNode -Cluster pester-shop, $node, a, pester-file, A).Cluster | Should -Be pester-shop, b, a
+        (Test-PgCluster pester-shop -Detailed).Cluster | Sort-Object -Unique | Should -Be pester-shop
+        { Resume-PgCluster -Cluster a, unknown } | Should -Throw "*'unknown'*"
+        { Export-PgClusterSetting "$TestDrive/one.conf" -Cluster a, pester-shop -Force } | Should -Throw '*one -Path*'
+    }
+
     It 'is never the default cluster when -Cluster is unknown or null' {
         foreach ($cmdlet in $cmdlets.Where{ $_.Parameters.ContainsKey('Connection') }) {
             $cmdlet.ResolveParameter('Cluster') | Should -Not -BeNullOrEmpty
@@ -209,6 +220,18 @@ Describe 'The target of a cmdlet' {
             $arguments = Complete-Argument $target.Cmdlet @{ $target.Name = $null }
             { & $target.Cmdlet @arguments } | Should -Throw -ErrorId 'ParameterArgumentValidation*' -Because "$($target.Cmdlet) -$($target.Name)"
         }
+    }
+
+    It 'is not changed with any argument that is null' {
+        $accepted = foreach ($cmdlet in $changers.Where{ $_.Parameters.ContainsKey('Cluster') }) {
+            foreach ($parameter in $cmdlet.Parameters.Values.Where{ $_.Name -notin $CommonParameters + 'Parameter', 'Cluster', 'Credential' -and -not $_.SwitchParameter }) {
+                $arguments = Complete-Argument $cmdlet @{ $parameter.Name = $null }
+                $failure = Get-ErrorOf { & $cmdlet @arguments -Cluster unknown }
+                if ("$failure" -notmatch "['-]$($parameter.Name)\b") { "$cmdlet -$($parameter.Name): $failure" }
+            }
+        }
+
+        $accepted -join "`n" | Should -BeNullOrEmpty
     }
 
     It 'must exist for a change or a wait, also with wildcards' {

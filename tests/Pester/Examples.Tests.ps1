@@ -115,7 +115,7 @@ Describe 'The opening example of a page' {
         Test-Path "$PSScriptRoot/$runner" -PathType Leaf | Should -BeTrue
     }
 
-    It 'runs on a playground: <_>' -Tag Cluster, Soak -ForEach $here {
+    It 'runs on a playground: <_>' -Tag Cluster -ForEach $here {
         $opening = [regex]::Match((Get-Content -Raw "$Repository/$_"), '(?s)```powershell\n(.*?)```').Groups[1].Value
         $opening | Should -Not -BeNullOrEmpty
         $ConfirmPreference = 'None'
@@ -123,7 +123,7 @@ Describe 'The opening example of a page' {
         try {
             Wait-Until { Test-PgFailover } 'the cluster to be calm'
             $old, $new = if ($opening -match 'PgSwitchover') { New-DatabasePair }
-            $null = & ([scriptblock]::Create($opening)) 3>$null 4>$null 6>$null
+            & ([scriptblock]::Create($opening)) 3>$null 4>$null 6>$null | Out-String -Width 140 | Write-Host
             if ($old) { Remove-DatabasePair $old $new }
         }
         finally {

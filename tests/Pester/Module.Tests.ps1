@@ -22,7 +22,7 @@ BeforeDiscovery {
         'Get-PgClusterAccess'   = 'ConfigFile', 'Connection'
         'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'First', 'Id', 'Last', 'Kind', 'Since'
         'Get-PgClusterLog'      = 'ConfigFile', 'Connection', 'Duration', 'Name', 'Operation', 'Source'
-        'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name'
+        'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name', 'Role'
         'Get-PgClusterSession'  = , 'Name'
         'Get-PgClusterSetting'  = 'ConfigFile', 'Connection', 'Setting', 'Node'
         'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'Pooler', 'ReadOnly', 'User'
@@ -73,7 +73,7 @@ BeforeDiscovery {
         'Set-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
         'Set-PgClusterNode'     = 'CloneFrom', 'ConfigFile', 'Confirm', 'Connection', 'FailureDomain', 'Name', 'NoFailover', 'NoLoadBalance', 'NoSync', 'Reason',
             'ReplicateFrom', 'SyncPriority', 'Tag', 'Weight', 'WhatIf'
-        'Set-PgClusterSetting'  = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf', 'Name', 'Value'
+        'Set-PgClusterSetting'  = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf', 'Name', 'Value', 'InputObject'
         'Show-PgCluster'        = 'ConfigFile', 'Connection', 'Interval', 'Once'
         'Start-PgSwitchover'    = 'ConfigFile', 'Confirm', 'Connection', 'Limit', 'Reason', 'Rollback', 'SourceUri', 'TargetUri', 'Wait', 'WhatIf'
         'Stop-PgClusterJob'     = 'ConfigFile', 'Confirm', 'Connection', 'Id', 'Name', 'WhatIf'
@@ -99,11 +99,11 @@ BeforeDiscovery {
         'Wait-PgOperation'      = 'ConfigFile', 'Connection', 'Id'
         'Get-PgActivity'        = 'ConfigFile', 'Connection', 'Name'
         'Stop-PgActivity'       = 'Cancel', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Id', 'Reason', 'WhatIf'
-        'Invoke-PgQuery'        = 'ConfigFile', 'Confirm', 'Connection', 'Credential', 'Database', 'Node', 'Parameter', 'Query', 'Timeout', 'WhatIf'
+        'Invoke-PgQuery'        = 'ConfigFile', 'Confirm', 'Connection', 'Credential', 'Database', 'File', 'Node', 'Parameter', 'Query', 'Timeout', 'WhatIf'
         'Start-PgClusterNode'   = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'Reason', 'Timeout', 'WhatIf'
         'Stop-PgClusterNode'    = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'WhatIf'
-        'Watch-PgCluster'       = 'ConfigFile', 'Connection'
-        'Watch-PgPrimary'       = 'ConfigFile', 'Connection'
+        'Watch-PgCluster'       = 'ConfigFile', 'Connection', 'Timeout'
+        'Watch-PgPrimary'       = 'ConfigFile', 'Connection', 'Timeout'
     }
     $cases = $names | ForEach-Object { @{ Name = $_; Pinned = $pinned[$_] } }
 }
@@ -148,6 +148,12 @@ Describe 'The module' {
         'bin/PgCluster.Model.dll', 'bin/deps/PgCluster.Client.dll', 'bin/deps/Npgsql.dll', 'en-US/PgCluster.Cmdlets.dll-Help.xml',
         'en-US/about_PgCluster.help.txt', 'en-US/about_PgCluster_Failover.help.txt', 'en-US/about_PgCluster_Automation.help.txt' {
         Join-Path $module.ModuleBase $_ | Should -Exist
+    }
+
+    It 'has every help topic that a message names' {
+        $topics = (Get-ChildItem "$Repository/src" -Recurse -Filter *.cs | Select-String 'about_Pg\w+').Matches.Value | Sort-Object -Unique
+        $topics.Count | Should -BeGreaterThan 4
+        foreach ($topic in $topics) { (Get-Help $topic -Category HelpFile).Name | Should -Be $topic }
     }
 
     It 'keeps everything but cmdlets and model out of the shared directory' {
@@ -289,18 +295,34 @@ Describe 'The views' {
         }
     }
 
-    It 'has a table of three to eight columns for <_>' -ForEach 'ClusterNode', 'ClusterSummary', 'PoolerInfo', 'OperationReport', 'StepReport', 'PlanStep', 'PreflightCheck',
-        'CandidateVerdict', 'PrimaryChange', 'ClusterEvent', 'WriteGapReport', 'PlaygroundInfo', 'PgClusterSession', 'SwitchoverStatus', 'SwitchoverOperation', 'SwitchoverLogEntry',
-        'SwitchoverNodeStatus', 'NodeHealth', 'NodeVote', 'QuorumStatus', 'QuorumVoter', 'SyncedNode',
-        'DurabilityVerdict', 'RepairPlan', 'NodeSuspension', 'ClientSession', 'RoleChange', 'RoleVerdict', 'RoleMember' {
-        $view = $formats.Configuration.ViewDefinitions.View | Where-Object { $_.ViewSelectedBy.TypeName -eq "PgCluster.$_" -and $_.TableControl }
-        $name = $_
-        $view = @($formats.Configuration.ViewDefinitions.View | Where-Object { $_.ViewSelectedBy.TypeName -eq "PgCluster.$name" -and $_.TableControl })
-        $view.Count | Should -Be 1
-        $headers = @($view.TableControl.TableHeaders.TableColumnHeader)
-        $headers.Count | Should -BeGreaterOrEqual 3
-        $headers.Count | Should -BeLessOrEqual 8
-        @($view.TableControl.TableRowEntries.TableRowEntry.TableColumnItems.TableColumnItem).Count | Should -Be $headers.Count
+    It 'shows under each heading the value of the property with that name' {
+        $cells = foreach ($view in $formats.Configuration.ViewDefinitions.View.Where{ -not $_.CustomControl }) {
+            $type = $view.ViewSelectedBy.TypeName.Split('#')[0] -as [type]
+            $sample = [Runtime.CompilerServices.RuntimeHelpers]::GetUninitializedObject($type)
+            foreach ($property in $type.GetProperties().Where{ $_.CanWrite }) {
+                $kind = [Nullable]::GetUnderlyingType($property.PropertyType) ?? $property.PropertyType
+                $value = $kind -eq [string] ? "the $($property.Name)" : $kind.IsPrimitive ? ($property.Name.Length -as $kind) : $null
+                if ($null -ne $value) { $property.SetValue($sample, $value.PSObject.BaseObject) }
+            }
+
+            $headings = $view.SelectNodes('.//TableColumnHeader/Label | .//ListItem/Label').InnerText
+            $scripts = $view.SelectNodes('.//TableColumnItem/ScriptBlock | .//ListItem/ScriptBlock').InnerText
+            foreach ($i in 0..($headings.Count - 1)) {
+                $sample.PSObject.Properties.Name | Should -Contain $headings[$i] -Because $view.Name
+                $shown = ($sample | ForEach-Object ([scriptblock]::Create($scripts[$i]))) -replace '\e\[\d+m'
+                @{ Name = "$($view.Name).$($headings[$i])"; Value = $sample.($headings[$i]); Shown = $shown }
+            }
+        }
+
+        $scalars = $cells.Where{ $_.Value -is [IConvertible] -and $_.Value -isnot [datetime] }
+        $scalars.Count | Should -BeGreaterThan 250
+        $scalars.Where{ $_.Value -is [bool] ? "$($_.Value)" -ne $_.Shown : $_.Value -ne $_.Shown }.Name | Should -BeNullOrEmpty
+    }
+
+    It 'has times that compare with Get-Date' {
+        $backup = [PgCluster.ClusterBackup]@{ StartedAt = [DateTimeOffset]::UtcNow.AddDays(-2); FinishedAt = [DateTimeOffset]::UtcNow.AddHours(-25) }
+        $backup | Where-Object Started -LT (Get-Date).AddDays(-30) | Should -BeNullOrEmpty
+        ((Get-Date).ToUniversalTime() - $backup.Finished.ToUniversalTime()).Days | Should -Be 1
     }
 
     It 'shows control characters in place of obeying them' {
@@ -315,7 +337,7 @@ Describe 'The views' {
             $type | Should -Not -BeNullOrEmpty -Because $view.ViewSelectedBy.TypeName
             $used = @($view.SelectNodes('.//PropertyName').InnerText) + @([regex]::Matches($view.InnerXml, '\$_\.(\w+)').ForEach({ $_.Groups[1].Value }))
             foreach ($property in $used | Where-Object { $_ }) {
-                $known = @($type.GetProperties().Name) + 'Status', 'Name', 'ToString', 'PSObject' + @(if ($type -eq [PgCluster.PreflightCheck]) { 'Cluster' })
+                $known = @($type.GetProperties().Name) + (Get-TypeData $type.FullName).Members.Keys + 'Status', 'Name', 'ToString', 'PSObject' + @(if ($type -eq [PgCluster.PreflightCheck]) { 'Cluster' })
                 $known | Should -Contain $property -Because "the view of $type shows it"
             }
         }
@@ -337,13 +359,13 @@ Describe 'The views' {
         $text | Should -Match 'by me@here: a try'
         $text | Should -Match 'undo pause'
         $text | Should -Match '(?m)^stop [ ░]*█+[ ░]*500 ms FAILED'
-        $text | Should -Match '(?m)^stop\s+30\.0\s+500\.0\s+pg01\s+NO'
+        $text | Should -Match '(?m)^stop\s+30\.0\s+500\.0\s+pg01\s+False'
     }
 
     It 'shows operations as lines with Format-Table' {
         $lines = ($report | Format-Table | Out-String).Trim() -split "`n"
         $lines[0] | Should -Match 'Cluster: demo'
-        $lines[-1] | Should -Match 'failover\s+RolledBack\s+pg01\s+pg01\s+1\.500 me@here: a try'
+        $lines[-1] | Should -Match 'failover\s+RolledBack\s+1\.500 it did not stop; by me@here'
     }
 
     It 'shows nodes and poolers' {

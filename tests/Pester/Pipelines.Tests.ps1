@@ -115,6 +115,8 @@ Describe 'A pipeline' -Tag Cluster {
         @{ Pipeline = { (Get-PgCluster $b | ConvertTo-Csv | ConvertFrom-Csv).SynchronousStandbys -match '^pg0\d(, pg0\d)?$' }; Expected = $true }
         @{ Pipeline = { (Test-PgCluster StoreQuorum -Detailed | ConvertTo-Csv) -match 'System\.|Failed' }; Expected = '' }
         @{ Pipeline = { ((Get-PgCluster $a, $b | Out-String -Stream) -match '^Name').Count }; Expected = 1 }
+        @{ Pipeline = { (Get-PgClusterNode -Cluster $a, $b -Role Standby).Count }; Expected = 3 }
+        @{ Pipeline = { (Watch-PgPrimary -Cluster $a, $b -Timeout 4).Count }; Expected = 2 }
         @{ Pipeline = { Get-Completion 'Set-PgClusterSetting work_m' }; Expected = 'work_mem' }
     ) {
         "$(& $Pipeline)" | Should -Be "$Expected"
@@ -127,6 +129,37 @@ Describe 'A pipeline' -Tag Cluster {
         { Set-PgClusterSetting work_mem (2 * 4MB) -Cluster $b } | Should -Throw '*has no unit*'
         $null = Get-PgClusterSetting work_mem -Cluster $b | Reset-PgClusterSetting
         (Get-PgClusterSetting work_mem -Cluster $b).TypedValue | Should -Be 4MB
+    }
+
+    It 'of a setting changes the value of the cluster, unless it was selected by node' {
+        $null = Get-PgClusterSetting work_mem | Set-PgClusterSetting work_mem 8MB
+        $null = Get-PgClusterSetting work_mem -Node pg02 | Set-PgClusterSetting -Value 9MB
+        (Get-PgClusterSetting work_mem).ForEach{ "$($_.Source) $($_.Value)" } | Should -Be 'Cluster 8MB', 'Node 9MB'
+    }
+
+    It 'copies settings and access rules to another cluster' {
+        $null = 'Name,Value,Node', 'lock_timeout,7min,', 'lock_timeout,8min,pg02' | ConvertFrom-Csv | Set-PgClusterSetting
+        $null = Get-PgClusterSetting lock_timeout, port, listen_addresses | Set-PgClusterSetting -Cluster $b -WarningVariable skipped
+        (Get-PgClusterSetting lock_timeout -Cluster $b).ForEach{ "$($_.Nodes): $($_.Value)" } | Should -Be 'pg01 pg03: 7min', 'pg02: 8min'
+        "$skipped" | Should -Match 'port is not copied'
+
+        $null = Add-PgClusterAccess 'host app app 127.0.9.1/32 scram-sha-256', 'host all all 127.0.9.0/24 reject' -Position 1
+        $null = Get-PgClusterAccess | Set-PgClusterAccess -Cluster $b
+        (Get-PgClusterAccess -Cluster $b | Where-Object Position).Rule | Should -Be (Get-PgClusterAccess | Where-Object Position).Rule
+        Get-PgClusterAccess | Add-PgClusterAccess -Cluster $b | Should -BeNullOrEmpty
+    }
+
+    It 'sets the options of nodes from CSV' {
+        $null = 'Cluster,Name,Weight,NoLoadBalance,Tags', "$b,pg02,5,False,", "$b,pg03,,TRUE,`"dc=east, disk=ssd`"" | ConvertFrom-Csv | Set-PgClusterNode
+        (Get-PgClusterNode pg02, pg03 -Cluster $b).ForEach{ "$($_.Weight) $($_.NoLoadBalance) $($_.Tags.Count)" } | Should -Be '5 False 0', '0 True 2'
+    }
+
+    It 'changes nothing if a row is <Row>' -ForEach @(
+        'pg02,heavy', 'pg09,1', 'pg01,4' | ForEach-Object { @{ Cmdlet = 'Set-PgClusterNode'; Lines = 'Name,Weight', 'pg01,3'; Row = $_ } }
+        'search_path,,', 'jit,on,', 'wrok_mem,1MB,pg02' | ForEach-Object { @{ Cmdlet = 'Set-PgClusterSetting'; Lines = 'Name,Value,Node', 'jit,off,'; Row = $_ } }
+    ) {
+        { $Lines + $Row | ConvertFrom-Csv | & $Cmdlet -Reason 'bad row' } | Should -Throw "*$($Row.Split(',')[0])*"
+        Get-PgClusterHistory | Where-Object Why -EQ 'bad row' | Should -BeNullOrEmpty
     }
 
     It 'tells an asynchronous cluster from a synchronous one' {

@@ -23,6 +23,17 @@ Describe 'Invoke-PgQuery' -Tag Cluster {
         $rows[0].PSObject.Properties.Name | Should -Be Node, standby, node1, name, a, a1, Cluster
     }
 
+    It 'runs a file, and names the cluster in an error' {
+        foreach ($encoding in 'utf8', 'utf8BOM', 'unicode') {
+            Set-Content "$TestDrive/a.sql" "-- A comment.`r`nSELECT 'café' AS word;`r`n" -Encoding $encoding
+            (Invoke-PgQuery -File "$TestDrive/a.sql").word | Should -Be 'café'
+        }
+
+        Set-Content "$TestDrive/a.sql" "SELECT 'café'" -Encoding latin1
+        { Invoke-PgQuery -File "$TestDrive/a.sql" } | Should -Throw '*not UTF-8*'
+        { Invoke-PgQuery 'SELECT 1/0' } | Should -Throw "*$($playground.Name)/pg01*"
+    }
+
     It 'converts <Sql>' -ForEach @(
         @{ Sql = '1::bigint'; Value = 1L }, @{ Sql = '1.50'; Value = 1.50d }, @{ Sql = '1e40'; Value = '1' + '0' * 40 }
         @{ Sql = "'-Infinity'::float8"; Value = [double]::NegativeInfinity }, @{ Sql = "'infinity'::timestamp"; Value = 'infinity' }
@@ -95,7 +106,7 @@ Describe 'Sessions' -Tag Cluster {
         $session = Wait-Activity '*pooled*'
         $session.Pooler | Should -Be app
         ss -Htnp "sport = :$($session.ClientPort)" | Out-String | Should -Match "pid=$($client.Id),"
-        $session | Out-String -Width 200 | Should -Match "pg01:$($session.Pid) .*pooled"
+        $session | Out-String -Width 200 | Should -Match "pg01 +$($session.Pid) .*pooled"
     }
 
     It 'are not terminated in a later transaction, except with -Force' {
@@ -117,9 +128,38 @@ Describe 'Sessions' -Tag Cluster {
         (& $program activity --json -c $playground.ConfigFile | ConvertFrom-Json | Where-Object pid -EQ $session.Pid).state | Should -Be idle
     }
 
+    It 'are stopped by the check that names their table' {
+        $null = Start-Client 'BEGIN; LOCK ledger;'
+        $blocker = Wait-Activity 'LOCK*'
+        $null = Start-Client 'TABLE ledger;'
+        Wait-Until { ($script:check = Test-PgCluster ClientWaits -Detailed).Evidence -like '*relation public.ledger' } 'the check to name the table'
+        ($check | Stop-PgActivity).Outcome | Should -Be Succeeded
+        (Get-PgActivity).Pid | Should -Not -Contain $blocker.Pid
+    }
+
     It 'are listed although a query is not valid UTF-8' {
         Invoke-PgQuery "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0"
         $null = Start-Client "SELECT 'café';" "host=127.0.0.1 port=$((Get-PgClusterNode pg01).Port) dbname=latin client_encoding=UTF8"
         (Wait-Activity '*caf*').Database | Should -Be latin
+    }
+}
+
+Describe 'A credential of another CA' -Tag Cluster {
+    BeforeAll {
+        $null = New-PgClusterCertificate $playground.ConfigFile "$TestDrive/other" -Name pg01
+        foreach ($section in 'TLS', 'ETCD') {
+            Set-Item "env:PGCLUSTER_${section}_CERT_FILE" "$TestDrive/other/pg01/host.pem"
+            Set-Item "env:PGCLUSTER_${section}_KEY_FILE" "$TestDrive/other/pg01/host.key"
+        }
+    }
+
+    AfterAll { Remove-Item env:PGCLUSTER_*_CERT_FILE, env:PGCLUSTER_*_KEY_FILE }
+
+    It 'fails every query of a cluster' {
+        $queries = (Get-Command -Module PgCluster -Verb Get).Where{ $_.Parameters.ContainsKey('Cluster') -and $_.Noun -ne 'PgLostWrite' }
+        $queries.Count | Should -BeGreaterThan 10
+        $queries.Where{ try { $null = & $_ -ConfigFile $playground.ConfigFile; $true } catch { $false } }.Name | Should -BeNullOrEmpty
+        "$(& "$($module.ModuleBase)/bin/agent/pgcluster" nodes -c $playground.ConfigFile 2>&1)" | Should -Match revoked
+        $LASTEXITCODE | Should -Be 1
     }
 }

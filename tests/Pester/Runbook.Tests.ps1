@@ -20,7 +20,7 @@ BeforeAll {
     }
 
     # Every cmdlet that takes a node, with the arguments that it needs besides.
-    $takers = Get-Command -Module PgCluster | Where-Object { $_.Parameters.Values.Aliases -contains 'Node' }
+    $takers = Get-Command -Module PgCluster | Where-Object { $_.Parameters.Values.Aliases -contains 'Node' -and $_.Verb -notin 'Add', 'Initialize' }
     $needs = @{
         'Invoke-PgMaintenance' = @{ ScriptBlock = {} }; 'Repair-PgClusterNode' = @{ Method = 'Clone' }; 'Set-PgClusterNode' = @{ Weight = 7 }
         'Suspend-PgClusterNode' = @{ Reason = 'a test'; Drain = $true }; 'Test-PgFailover' = @{ Detailed = $true }

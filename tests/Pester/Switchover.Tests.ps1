@@ -132,6 +132,7 @@ Describe 'A switchover' -Tag Cluster {
         ($report | Out-String) | Should -Match 'Database move of .*: Succeeded'
         Invoke-Sql $new 'select count(*) from orders' | Should -Be 1000
         Invoke-Sql $new 'select count(*) from parts' | Should -Be 100
+        ($report | Get-PgSwitchover).State | Should -Be Done
     }
 
     It 'leaves the target in charge' {
@@ -370,5 +371,15 @@ Describe 'Bad input to a switchover' -Tag Cluster {
         "$failure" | Should -Match 'public\.parts.*TargetEmpty.*TruncateTarget'
         Test-PgSwitchover $old $new -Limit $quick | Should -BeFalse
         Get-IdOf (Get-RefusalOf $pair { Start-PgSwitchover $old $new -Rollback -Limit $quick -Confirm:$false }) | Should -Be 'SwitchoverNotReady'
+    }
+}
+
+Describe 'A move in a script' -Tag Cluster {
+    It 'fails the process that exits before it, and completes in one pipeline' {
+        $old, $new = New-DatabasePair
+        $move = New-PgSwitchover $old $new -Stop ReadOnly
+        { Invoke-Fresh "Import-Module '$(Get-PackedModule)'; Start-PgSwitchover $old $new -Confirm:`$false" } | Should -Throw 'exit code 1:*-Wait*'
+        $done = $move | Test-PgSwitchover -Detailed | Start-PgSwitchover -Wait -Confirm:$false | Complete-PgSwitchover -Confirm:$false
+        $done.State, $done.CanRollBack | Should -Be Done, $false
     }
 }

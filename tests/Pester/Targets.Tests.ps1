@@ -53,6 +53,7 @@ Describe 'With two clusters' -Tag Cluster {
         try { (Get-PgCluster "$b*").Name | Should -Be $b }
         finally { $env:XDG_CONFIG_HOME = $before }
         ($playground, $other, (Get-PgCluster -ConfigFile "$folder/$b.toml") | Get-PgCluster).Name | Should -Be $b, $a
+        ($playground, (Get-PgCluster -ConfigFile "$folder/$b.toml") | Get-PgClusterNode).Name | Should -Be pg01, pg02
     }
 
     It 'a piped candidate is promoted in its own cluster' {

@@ -130,7 +130,7 @@ Describe 'Restarting nodes' -Tag Cluster, Soak {
 
         Wait-Until { @(Get-PgClusterNode | Where-Object PendingRestart).Count -eq 3 } 'every node to wait for a restart'
         (Get-PgClusterNode).PendingSettings | Sort-Object -Unique | Should -Be 'max_locks_per_transaction: 64 -> 80'
-        (Get-PgClusterNode | Out-String) | Should -Match 'Running, restart pending'
+        (Get-PgClusterNode | Out-String) | Should -Match 'Running .* restart pending'
 
         $report = Get-PgClusterNode | Where-Object PendingRestart | Restart-PgClusterNode -Reason 'more locks'
         $report.Outcome | Should -Be 'Succeeded' -Because $report.Error
@@ -163,7 +163,7 @@ Describe 'Taking a node out of service' -Tag Cluster, Soak {
         $suspension.Sessions.Count | Should -Be 0
         ($suspension.Until - $suspension.Since).TotalMinutes | Should -Be 10
         (Get-PgClusterNode $node).Suspended | Should -Match '^suspended by .+: a new disk$'
-        (Get-PgClusterNode $node | Out-String) | Should -Match 'Running, suspended'
+        (Get-PgClusterNode $node | Out-String) | Should -Match 'Running .* suspended'
         (Get-PgNodeHealth $node).Administrative | Should -Be 'Suspended'
         (Get-PgCluster).SuspendedNodes.Name | Should -Be $node
         ((Test-PgFailover -Detailed).Candidates | Where-Object Node -EQ $node).Reasons | Should -Match 'a new disk'

@@ -18,7 +18,7 @@ internal sealed partial class LoginCheck(
     /// <summary>How long the check waits for the proxy to apply a recent change.</summary>
     public static readonly TimeSpan Patience = 3 * LoginFollower.Interval;
 
-    private const string Follow = "or let the pooler follow the server (docs/how-to/configure.md)";
+    private const string Follow = "or let the pooler follow the server (Get-Help about_PgGuide_configure)";
 
     public async Task<PreflightCheck[]> RunAsync(ISettingsAgent primary, CancellationToken cancellationToken)
     {

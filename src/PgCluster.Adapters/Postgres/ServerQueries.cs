@@ -99,8 +99,9 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
         new ClientSession { Node = server.Options.NodeName, Pid = 0 }, "backend_start",
         $"application_name <> '{ServerProbe.ApplicationName}'", cancellationToken);
 
-    public Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken) =>
-        new ActivityQuery(server.Options.NodeName, db).ReadAsync(cancellationToken);
+    public async Task<IReadOnlyList<ServerActivity>> GetActivityAsync(CancellationToken cancellationToken) =>
+        await new LockNames(server).AddToAsync(
+            await new ActivityQuery(server.Options.NodeName, db).ReadAsync(cancellationToken), cancellationToken);
 
     public Task<int> StopActivityAsync(IReadOnlyList<string> ids, bool cancel, CancellationToken cancellationToken) =>
         new ActivityQuery(server.Options.NodeName, db).SignalAsync(ids, cancel, cancellationToken);

@@ -1,15 +1,14 @@
 using System.Management.Automation;
-using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
 /// <summary>Adds pg_hba.conf rules on all nodes.</summary>
 [Cmdlet(VerbsCommon.Add, "PgClusterAccess", SupportsShouldProcess = true)]
 [OutputType(typeof(OperationReport), typeof(SettingChange))]
-public sealed class AddPgClusterAccessCommand : SettingsCmdlet
+public sealed class AddPgClusterAccessCommand : AccessCmdlet
 {
     /// <summary>The rules as lines of pg_hba.conf, such as <c>hostssl app app 10.0.0.0/24 scram-sha-256</c>.</summary>
-    [Parameter(Mandatory = true, Position = 0)]
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     public string[] Rule { get; set; } = [];
 
@@ -18,7 +17,9 @@ public sealed class AddPgClusterAccessCommand : SettingsCmdlet
     [ValidateRange(1, int.MaxValue)]
     public int? Position { get; set; }
 
-    /// <inheritdoc/>
-    protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
-        ChangeAsync(Client, new() { AddRules = Rule, Position = Position }, pipeline, cancellationToken);
+    private protected override string[] Rules => Rule;
+
+    private protected override bool CopiesInput => Input.IsPiped(nameof(Rule)) && Input.Record!.Properties["Method"] is not null;
+
+    private protected override SettingsRequest Request(IReadOnlyList<string> rules) => new() { AddRules = rules, Position = Position };
 }

@@ -17,6 +17,7 @@ public sealed class AddPgClusterNodeCommand : HostCmdlet
 
     /// <summary>The name of the node, which is also its <c>application_name</c> for replication.</summary>
     [Parameter(Mandatory = true, Position = 0)]
+    [Alias("Node")]
     [ValidateNotNullOrEmpty]
     public string Name { get; set; } = "";
 

@@ -37,7 +37,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     {
         base.PrepareBegin();
         _sessions = RunspaceSessions.Current;
-        if (Name is not null && (Connection is not null || (ConfigFile ?? Cluster) is not null || MyInvocation.ExpectingInput))
+        if (Name is not null && ((Connection, ConfigFile, Cluster) is not (null, null, null) || MyInvocation.ExpectingInput))
         {
             throw new PgClusterException(
                 Reason.InvalidArgument,

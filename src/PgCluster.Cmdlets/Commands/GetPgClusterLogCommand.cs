@@ -10,6 +10,7 @@ public sealed class GetPgClusterLogCommand : ClusterCmdlet
 {
     /// <inheritdoc cref="GetPgClusterNodeCommand.Name"/>
     [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
+    [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
     [NameFromObject("node")]

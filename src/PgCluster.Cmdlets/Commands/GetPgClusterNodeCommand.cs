@@ -17,12 +17,18 @@ public sealed class GetPgClusterNodeCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[]? Name { get; set; }
 
+    /// <summary>Returns only the nodes that have one of these roles.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public NodeRole[]? Role { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Querying the agents of cluster '{Session.Cluster}'.");
         var (nodes, suspension) = await Client.GetNodesAndSuspensionAsync(cancellationToken);
         var (found, missing) = NamePattern.Select(nodes, NamesBelow(Name), n => n.Name);
+        found = found.FindAll(node => Role?.Contains(node.Role) != false);
         ViewHeading.Set(found, string.Concat(found.Where(n => n.State != NodeState.Running).Select(n => $"\n{n.Name}: {n.Evidence}")));
         foreach (var node in found)
         {

@@ -40,7 +40,8 @@ public sealed class GetPgClusterSettingCommand : ClusterCmdlet
         {
             if (setting.Nodes.Intersect(nodes).ToArray() is [_, ..] selected)
             {
-                await pipeline.WriteAsync(setting with { Nodes = selected });
+                var row = setting with { Nodes = selected };
+                await pipeline.WriteAsync(Node is null ? row : Noted(row, nameof(Node), row.Nodes));
             }
         }
 

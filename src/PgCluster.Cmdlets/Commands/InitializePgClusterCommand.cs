@@ -18,6 +18,7 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
     [ValidateNotNullOrEmpty]
     [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
+    [Alias("Node")]
     public string Primary { get; set; } = "";
 
     /// <summary>The locale for <c>initdb</c>. The default sorts by code point, which gives the same order on every host.</summary>

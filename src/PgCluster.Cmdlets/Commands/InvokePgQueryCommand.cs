@@ -1,20 +1,26 @@
 using System.Collections;
 using System.Management.Automation;
+using System.Text;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
 /// <summary>Runs SQL on nodes with your own login, and returns typed rows.</summary>
-[Cmdlet(VerbsLifecycle.Invoke, "PgQuery", SupportsShouldProcess = true)]
+[Cmdlet(VerbsLifecycle.Invoke, "PgQuery", SupportsShouldProcess = true, DefaultParameterSetName = nameof(Query))]
 [OutputType(typeof(PSObject))]
 public sealed class InvokePgQueryCommand : ClusterCmdlet
 {
     private static readonly string[] ReservedNames = ["Node", "Cluster", "PSObject", "PSBase", "PSAdapted", "PSExtended", "PSTypeNames"];
 
     /// <summary>The SQL to run. Several statements run in one transaction, unless they contain transaction commands.</summary>
-    [Parameter(Mandatory = true, Position = 0)]
+    [Parameter(Mandatory = true, Position = 0, ParameterSetName = nameof(Query))]
     [ValidateNotNullOrEmpty]
     public string Query { get; set; } = "";
+
+    /// <summary>A file with the SQL, in UTF-8 or with a byte order mark. The commands of <c>psql</c> are not supported.</summary>
+    [Parameter(Mandatory = true, ParameterSetName = nameof(File))]
+    [ValidateNotNullOrEmpty]
+    public string? File { get; set; }
 
     /// <summary>The values of the parameters: a hashtable for <c>@name</c>, or a list for <c>$1</c>, <c>$2</c> and so on.</summary>
     [Parameter(Position = 1)]
@@ -48,6 +54,13 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
     public PSCredential? Credential { get; set; }
 
     /// <inheritdoc/>
+    protected override void PrepareBegin()
+    {
+        base.PrepareBegin();
+        Query = File is null ? Query : ReadSql(GetUnresolvedProviderPathFromPSPath(File));
+    }
+
+    /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         foreach (var node in Node is null ? [await PrimaryAsync(cancellationToken)] : await NodesNamedAsync(Node, cancellationToken))
@@ -65,6 +78,22 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
             {
                 await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e));
             }
+        }
+    }
+
+    private static string ReadSql(string path)
+    {
+        try
+        {
+            var sql = System.IO.File.ReadAllText(path, new UTF8Encoding(true, throwOnInvalidBytes: true));
+            return string.IsNullOrWhiteSpace(sql) ? throw new IOException("it is empty")
+                : sql.Contains('\0', StringComparison.Ordinal) ? throw new DecoderFallbackException()
+                : sql;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or DecoderFallbackException)
+        {
+            var cause = e is DecoderFallbackException ? "it is not UTF-8; save it in that encoding" : e.Message;
+            throw new PgClusterException(Reason.InvalidArgument, $"cannot read {path}: {cause}", e) { Target = path };
         }
     }
 

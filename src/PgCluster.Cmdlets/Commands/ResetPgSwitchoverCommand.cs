@@ -12,7 +12,8 @@ public sealed class ResetPgSwitchoverCommand : SwitchoverCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var change = $"Reset the database move from {Switchover.Source} to {Switchover.Target}, and delete the copied data from the target";
-        if ((await pipeline.ShouldProcessAsync(change, change, "Reset-PgSwitchover")).Yes)
+        if ((await pipeline.ShouldProcessAsync(change, change, "Reset-PgSwitchover")).Yes
+            && await pipeline.ConfirmDisruptionAsync($"{change}\nContinue?"))
         {
             await Switchover.ResetAsync(cancellationToken);
             await pipeline.WriteAsync(await Switchover.GetStatusAsync(cancellationToken));

@@ -1,4 +1,5 @@
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -8,6 +9,13 @@ namespace PgCluster.Commands;
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class SetPgClusterNodeCommand : MembershipCmdlet
 {
+    private static readonly SetNodeRequest NoOptions = new() { Name = "" };
+
+    private readonly ClusterBatches<SetNodeRequest> _rows = new();
+    private readonly HashSet<string> _ignored = [];
+    private SetNodeRequest _options = NoOptions;
+    private bool _isRow;
+
     /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
@@ -17,7 +25,6 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
-    // None of these comes by property name: a node that is piped in has all of them, and would be set to what it was when it was looked at.
 
     /// <summary>The rack, zone or site of the node. An empty string removes the value.</summary>
     [Parameter]
@@ -70,18 +77,59 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     public string[]? Tag { get; set; }
 
     /// <inheritdoc/>
-    protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
-        EachNodeAsync(Name, name => SetAsync(name, pipeline, cancellationToken), cancellationToken);
-
-    private async Task SetAsync(string name, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    protected override void PrepareProcess()
     {
-        var request = new SetNodeRequest
+        base.PrepareProcess();
+        _options = NoOptions with
         {
-            Name = name, FailureDomain = FailureDomain, Weight = Weight, NoFailover = NoFailover, NoSync = NoSync,
-            SyncPriority = SyncPriority, ReplicateFrom = ReplicateFrom, CloneFrom = CloneFrom, NoLoadBalance = NoLoadBalance, Tags = Tag,
-            Why = Reason, Actor = Caller.Name,
+            FailureDomain = FailureDomain, Weight = Weight, NoFailover = NoFailover, NoSync = NoSync, SyncPriority = SyncPriority,
+            ReplicateFrom = ReplicateFrom, CloneFrom = CloneFrom, NoLoadBalance = NoLoadBalance, Tags = Tag,
         };
-        var operation = await Client.PrepareAsync(request, cancellationToken);
+
+        // With an option on the command line, the input only selects nodes: its other values may be outdated.
+        _isRow = _options == NoOptions && Input.Record?.BaseObject is PSCustomObject;
+        if (_isRow)
+        {
+            var row = new NodeRow(Input.Record!);
+            _options = row.Read();
+            row.UnknownColumns.Where(_ignored.Add).ToList().ForEach(name => WriteWarning($"The column '{name}' is ignored."));
+        }
+    }
+
+    /// <inheritdoc/>
+    protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => EachNodeAsync(Name, async name =>
+    {
+        var request = _options with { Name = name, Why = Reason, Actor = Caller.Name };
+        if (!_isRow)
+        {
+            await SetAsync(Client, request, pipeline, cancellationToken);
+        }
+        else
+        {
+            // Every row is checked before the first one is applied.
+            _rows.Add(Session, (await Client.PrepareAsync(request, cancellationToken)).Plan.Refusal is { } error ? throw error : request);
+        }
+    }, cancellationToken);
+
+    /// <inheritdoc/>
+    protected override Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
+        _rows.RunAsync(pipeline, async (cluster, rows) =>
+        {
+            if (rows.CountBy(row => row.Name).FirstOrDefault(node => node.Value > 1).Key is { } twice)
+            {
+                throw new PgClusterException(PgCluster.Reason.InvalidArgument, $"the input has several rows for {twice}; keep one of them");
+            }
+
+            foreach (var row in rows)
+            {
+                await SetAsync(cluster, row, pipeline, cancellationToken);
+            }
+        });
+
+    private static async Task SetAsync(
+        ClusterConnection cluster, SetNodeRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var (name, operation) = (request.Name, await cluster.PrepareAsync(request, cancellationToken));
         var plan = operation.Plan;
         if (plan.HasNothingToDo)
         {

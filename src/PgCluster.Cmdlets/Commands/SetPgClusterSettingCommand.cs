@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -11,8 +12,10 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
 {
     private const string Table = "Table";
     private const string One = "One";
+    private const string Rows = "Rows";
 
-    private readonly ClusterBatches<string> _nodes = new();
+    private readonly ClusterBatches<SettingAssignment> _batches = new();
+    private SettingAssignment[] _current = [];
 
     /// <summary>The new values by name, such as <c>@{ max_connections = 400; work_mem = '64MB' }</c>. Put sizes in quotes.</summary>
     [Parameter(Mandatory = true, Position = 0, ParameterSetName = Table)]
@@ -27,10 +30,13 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
 
     /// <summary>Its value, such as <c>64MB</c>, <c>200</c>, <c>$true</c> or a <c>TimeSpan</c>.</summary>
     [Parameter(Mandatory = true, Position = 1, ParameterSetName = One)]
+    [Parameter(ParameterSetName = Rows)]
     public PSObject? Value { get; set; }
 
     /// <summary>The nodes that get these values. By default, the values apply to all nodes, including future ones.</summary>
-    [Parameter(ValueFromPipeline = true)]
+    [Parameter(ValueFromPipeline = true, ParameterSetName = Table)]
+    [Parameter(ValueFromPipeline = true, ParameterSetName = One)]
+    [Parameter(ParameterSetName = Rows)]
     [ValidateNotNullOrEmpty]
     [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]
@@ -40,47 +46,67 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
     [Parameter]
     public SwitchParameter NoRestart { get; set; }
 
+    /// <summary>
+    /// A row of <c>Get-PgClusterSetting</c>, or of <c>Import-Csv</c> with the columns <c>Name</c>, <c>Value</c> and optionally <c>Node</c>
+    /// and <c>Cluster</c>. A copy to another cluster skips the settings of a host, of its certificates and of the WAL archive.
+    /// </summary>
+    [Parameter(Mandatory = true, ValueFromPipeline = true, ParameterSetName = Rows)]
+    public PSObject? InputObject { get; set; }
+
+    private protected override bool CopiesInput => InputObject?.Properties[nameof(ClusterSetting.Source)] is not null;
+
     /// <inheritdoc/>
-    protected override void PrepareBegin()
+    protected override void PrepareProcess()
     {
-        base.PrepareBegin();
-        if (Name is not null)
+        base.PrepareProcess();
+
+        // PowerShell converts the argument 64MB to a number, and keeps the text that was typed.
+        var hasUnit = Value is { BaseObject: int or long or double or decimal } && char.IsLetter(Value.ToString()[^1]);
+        var value = hasUnit ? (object)Value!.ToString() : Value;
+        var values = (InputObject, Name) switch
         {
-            // PowerShell converts the argument 64MB to a number, and keeps the text that was typed.
-            var hasUnit = Value is { BaseObject: int or long or double or decimal } && char.IsLetter(Value.ToString()[^1]);
-            Setting = new Hashtable { [Name] = hasUnit ? Value!.ToString() : Value };
-        }
+            ({ BaseObject: IDictionary table }, _) => SettingAssignment.OfTable(table),
+            ({ } row, _) => [SettingAssignment.OfRow(row, value)],
+            (_, { } name) => [SettingAssignment.Of(name, value)],
+            _ => SettingAssignment.OfTable(Setting),
+        };
+        var nodes = Input.IsPiped(nameof(Node)) && ObjectNames.TypeOf(Input.Record!) == nameof(ClusterSetting)
+            ? ObjectNames.ScopeOfSetting(Input.Record!)
+            : Node ?? (InputObject is null ? [] : ObjectNames.ScopeOfSetting(InputObject));
+        _current = [.. from one in values from node in nodes.DefaultIfEmpty() select one with { Node = node }];
     }
 
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        _nodes.Add(Session, Node ?? []);
-        return Node is null ? ChangeAsync(Client, Request(null), pipeline, cancellationToken) : Task.CompletedTask;
+        if (CopiesInput && Value is null && !Input.Origins.All(Session.Origin.Matches) && !SettingsPresentation.IsCopied(_current[0].Name))
+        {
+            pipeline.Warning($"{_current[0].Name} is not copied to cluster '{Session}', because it belongs to one host or cluster.");
+            return Task.CompletedTask;
+        }
+
+        _batches.Add(Session, _current);
+        return Node is null && InputObject is null ? EndAsync(pipeline, cancellationToken) : Task.CompletedTask;
     }
 
     /// <inheritdoc/>
     protected override Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
-        _nodes.RunAsync(pipeline, (cluster, nodes) => ChangeAsync(cluster, Request(nodes), pipeline, cancellationToken));
-
-    private SettingsRequest Request(IReadOnlyList<string>? nodes)
-    {
-        var entries = Setting.Keys.Cast<object>()
-            .Select(key => (Name: $"{key}", Value: Setting[key] is PSObject wrapped ? wrapped.BaseObject : Setting[key])).ToArray();
-        if (entries.FirstOrDefault(entry => entry.Value is null).Name is { } empty)
+        _batches.RunAsync(pipeline, async (cluster, values) =>
         {
-            throw new PgClusterException(PgCluster.Reason.InvalidArgument, $"the value of {empty} is $null")
+            var requests = SettingAssignment.ToRequests(values).Select(request => request with { NoRestart = NoRestart }).ToList();
+
+            // An error in a later request must prevent the first one too.
+            foreach (var later in requests.Skip(1))
             {
-                Remedy = "use '' for an empty value, or Reset-PgClusterSetting to remove it",
-            };
-        }
+                if ((await cluster.PrepareAsync(later, cancellationToken)).Plan.Refusal is { } refusal)
+                {
+                    throw refusal;
+                }
+            }
 
-        return new()
-        {
-            Values = OptionTable.Read(Setting).ToDictionary(entry => entry.Key, string? (entry) => entry.Value),
-            Numbers = [.. entries.Where(entry => entry.Value is IFormattable).Select(entry => entry.Name)],
-            Nodes = nodes,
-            NoRestart = NoRestart,
-        };
-    }
+            foreach (var request in requests)
+            {
+                await ChangeAsync(cluster, request, pipeline, cancellationToken);
+            }
+        });
 }

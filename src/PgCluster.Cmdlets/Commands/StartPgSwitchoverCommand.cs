@@ -60,6 +60,9 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
         {
             Change = $"Move the application from {move.Plan.From} to {move.Plan.To}: {OperationPrompt.CountSteps(move.Plan)}",
             Summary = Summary,
+
+            // Piped into Complete-PgSwitchover, a failed rollback would make the move final.
+            Result = report => Rollback && report.Outcome != OperationOutcome.Succeeded ? report : WithUris(report),
             OnStop = ("database move", "the active database does not change, and the copied data is kept for the next run"),
         };
         if (!await prompt.AskAsync())
@@ -74,7 +77,8 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
             return;
         }
 
-        await pipeline.WriteAsync(new SwitchoverOperation(move, Detach(), Interlocked.Exchange(ref _own, null)));
+        var operation = new SwitchoverOperation(move, Detach(), Interlocked.Exchange(ref _own, null), Host.UI);
+        await pipeline.WriteAsync(Rollback ? operation : WithUris(operation));
     }
 
     /// <inheritdoc/>

@@ -12,7 +12,10 @@ public sealed class TestPgClusterCommand : ClusterCmdlet, ITestCmdlet
     [Parameter]
     public SwitchParameter Detailed { get; set; }
 
-    /// <summary>The checks to report. The default is all checks. A selected check that could not be evaluated fails.</summary>
+    /// <summary>
+    /// The checks to report. The default is all checks. A selected check that could not be evaluated fails. Without the parameter's name,
+    /// the names of clusters select those, as in <c>Test-PgCluster shop</c>.
+    /// </summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -34,6 +37,21 @@ public sealed class TestPgClusterCommand : ClusterCmdlet, ITestCmdlet
 
     /// <inheritdoc/>
     private protected override bool ContinuesAfterError => true;
+
+    /// <inheritdoc/>
+    protected override void PrepareBegin()
+    {
+        base.PrepareBegin();
+        var positional = PSObject.AsPSObject(MyInvocation.BoundParameters).Properties["BoundPositionally"]?.Value;
+        if (positional is List<string> { Count: > 0 } && (Connection, ConfigFile, Cluster) is (null, null, null)
+            && !MyInvocation.ExpectingInput && Check!.Any(IsCluster))
+        {
+            (Cluster, Check) = (Check, null);
+        }
+
+        static bool IsCluster(string name) =>
+            RunspaceSessions.Current.Open.Any(session => session.Cluster == name) || ClusterCatalog.Find(name)?.Name == name;
+    }
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)

@@ -33,6 +33,7 @@ public sealed class TestPgSwitchoverCommand : SwitchoverOptionsCmdlet, ITestCmdl
     {
         var options = OptionsAreGiven || !await Switchover.IsDefinedAsync(cancellationToken) ? Options : null;
         var plan = (await Switchover.PrepareAsync(new MoveRequest(Rollback) { Options = options }, cancellationToken)).Plan;
-        await Verdict!.WriteAsync(pipeline, $"Database move from {plan.From} to {plan.To}", plan.Checks, Detailed ? [plan] : null);
+        await Verdict!.WriteAsync(
+            pipeline, $"Database move from {plan.From} to {plan.To}", plan.Checks, Detailed ? [WithUris(plan)] : null);
     }
 }

@@ -1,3 +1,4 @@
+using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
 
@@ -8,9 +9,21 @@ public abstract class WatchCmdlet : ClusterCmdlet
 {
     private readonly List<PgClusterSession> _sessions = [];
 
+    /// <summary>Ends the watch after this time, without an error. By default, it runs until it is stopped.</summary>
+    [Parameter]
+    [Alias("TimeoutSec")]
+    [ValidateNotNull]
+    [Duration]
+    public TimeSpan? Timeout { get; set; }
+
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        if (Timeout <= TimeSpan.Zero || Timeout > TimeSpan.FromDays(30))
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"-Timeout is {Timeout}; expected up to 30 days, such as 30s or 2h");
+        }
+
         if (!_sessions.Exists(Session.IsSameCluster))
         {
             _sessions.Add(Session);
@@ -24,9 +37,15 @@ public abstract class WatchCmdlet : ClusterCmdlet
         Task.WhenAll(_sessions.Select(async session =>
         {
             pipeline.Origin = session.Origin;
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            limit.CancelAfter(Timeout ?? System.Threading.Timeout.InfiniteTimeSpan);
             try
             {
-                await WatchAsync(session.Use(), pipeline, cancellationToken);
+                await WatchAsync(session.Use(), pipeline, limit.Token);
+            }
+            catch (OperationCanceledException) when (limit.IsCancellationRequested)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
             }
             catch (Exception e) when (_sessions.Count > 1 && !cancellationToken.IsCancellationRequested)
             {

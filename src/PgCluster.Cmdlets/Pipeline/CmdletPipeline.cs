@@ -61,7 +61,7 @@ public sealed class CmdletPipeline : IDisposable
     internal Task WriteFromAsync(ClusterOrigin? origin, object value) => WriteBoundedAsync(cmdlet =>
     {
         ObjectOrigins.Mark(value, origin);
-        if (value is OperationReport)
+        if (ObjectOrigins.Unwrap(value) is OperationReport)
         {
             // A bar that is still shown would be drawn again for each line of the report.
             CompleteProgress(cmdlet);

@@ -10,22 +10,23 @@ namespace PgCluster.Cmdlets;
 public abstract class ClusterCmdlet : AsyncPgCmdlet
 {
     private readonly Dictionary<string, PgClusterSession> _own = new(StringComparer.Ordinal);
-    private readonly HashSet<PgClusterSession> _processed = [];
+    private readonly List<PgClusterSession> _processed = [];
     private ClusterChoice _choice = null!;
+    private string[] _names = [];
     private PgClusterSession? _session;
     private bool _recordIsCluster;
     private string[] _given = [];
     private CmdletPipeline? _pipeline;
 
     /// <summary>
-    /// The cluster to use, as a name or as any object from that cluster. It must be connected, or have a file in a configuration folder.
+    /// The clusters to use, as names or as any objects from them. Each must be connected, or have a file in a configuration folder.
     /// The default is the cluster of the input object, and then the default session. See <c>about_PgCluster</c>.
     /// </summary>
     [Parameter(ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
     [NameFromObject("cluster")]
     [ArgumentCompleter(typeof(KnownClusterCompleter))]
-    public string? Cluster { get; set; }
+    public string[]? Cluster { get; set; }
 
     /// <summary>The cluster to use, as a session from <c>Connect-PgCluster</c> or as a name.</summary>
     [Parameter(ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
@@ -47,7 +48,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     private protected bool IsClusterSpecified => _choice.IsSpecified;
 
     /// <summary>The session the record at hand goes to; opened when it is asked for first.</summary>
-    private protected PgClusterSession Session => _session ??= Resolve();
+    private protected PgClusterSession Session => _session ??= Resolve(_choice);
 
     /// <summary>The cluster the record at hand goes to.</summary>
     private protected ClusterConnection Client => Session.Use();
@@ -66,6 +67,9 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// <summary>True if a cluster as input selects all its nodes, although the names are mandatory.</summary>
     private protected virtual bool AcceptsWholeCluster => false;
 
+    /// <summary>True if the pipeline object has the values to set, so that the command line may name another cluster for them.</summary>
+    private protected virtual bool CopiesInput => false;
+
     private protected CmdletInput Input { get; private set; } = null!;
 
     /// <summary>Does the work for one record.</summary>
@@ -74,7 +78,17 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     protected abstract Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken);
 
     /// <inheritdoc/>
-    protected override void PrepareBegin() => _given = [.. MyInvocation.BoundParameters.Keys];
+    protected override void PrepareBegin()
+    {
+        _given = [.. MyInvocation.BoundParameters.Keys];
+        if (Cluster?.Length > 1 && _given.Contains("Path") && MyInvocation.MyCommand is CmdletInfo { Verb: "Export" or "Update" })
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "several clusters cannot share one -Path")
+            {
+                Remedy = "run the cmdlet once for each cluster",
+            };
+        }
+    }
 
     /// <inheritdoc/>
     protected override void PrepareProcess()
@@ -82,13 +96,15 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         Input = new(this, _given);
         Input.ResolveNames(IsQuery || MyInvocation.MyCommand is CmdletInfo { Verb: "Wait" }, AcceptsWholeCluster);
         _recordIsCluster = Input.IsPiped(nameof(ConfigFile)) && Input.IsPiped("Name");
+        var isCopied = CopiesInput && _given.Intersect(CmdletInput.ClusterParameters).Any();
+        _names = Input.IsPiped(nameof(Cluster)) && Input.Origins.Count > 0 ? [] : Cluster ?? [];
         _choice = new()
         {
             Connection = Connection,
             ConnectionIsNull = Connection is null && MyInvocation.BoundParameters.ContainsKey(nameof(Connection)),
             File = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile),
-            Name = Input.IsPiped(nameof(Cluster)) && Input.Origins.Count > 0 ? null : Cluster,
-            Inputs = Input.Origins,
+            Name = _names.FirstOrDefault(),
+            Inputs = isCopied ? [] : Input.Origins,
             IsQuery = IsQuery,
         };
     }
@@ -97,20 +113,9 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     protected sealed override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         _pipeline = pipeline;
-        try
+        foreach (var session in _names.Length > 1 ? ResolveList() : new PgClusterSession?[1])
         {
-            if (!Input.SelectsOnlyItsCluster || _processed.Add(Session))
-            {
-                await RunAsync(pipeline, cancellationToken);
-            }
-        }
-        catch (PgClusterException e) when (ContinuesAfterError && MyInvocation.ExpectingInput)
-        {
-            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e));
-        }
-        finally
-        {
-            _session = null;
+            await RunInAsync(session, pipeline, cancellationToken);
         }
     }
 
@@ -182,14 +187,55 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         return noted;
     }
 
-    private PgClusterSession Resolve()
+    /// <param name="session">Null to open the session when it is first used.</param>
+    private async Task RunInAsync(PgClusterSession? session, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        _session = session;
+        try
+        {
+            if (!IsRepetition())
+            {
+                await RunAsync(pipeline, cancellationToken);
+            }
+        }
+        catch (PgClusterException e) when (ContinuesAfterError && (MyInvocation.ExpectingInput || session is not null))
+        {
+            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e));
+        }
+        finally
+        {
+            _session = null;
+        }
+    }
+
+    /// <summary>A cluster runs once for all its piped parts, and once for all the files and sessions by which it is piped.</summary>
+    private bool IsRepetition()
+    {
+        if (!Input.SelectsOnlyItsCluster && !Input.IsCluster)
+        {
+            return false;
+        }
+
+        var first = _processed.Find(Session.IsSameCluster);
+        _processed.AddRange(first is null ? [Session] : []);
+        return first is not null && (Input.SelectsOnlyItsCluster || first != Session);
+    }
+
+    /// <summary>Opens every cluster of a list, so that a wrong name is reported before any change.</summary>
+    private PgClusterSession[] ResolveList()
+    {
+        var sessions = _names.Select(name => Resolve(_choice with { Name = name })).ToList();
+        return [.. sessions.Where((session, index) => sessions.FindIndex(session.IsSameCluster) == index)];
+    }
+
+    private PgClusterSession Resolve(ClusterChoice choice)
     {
         if (_given.Contains(nameof(ConfigFile)) && Input.IsPiped(nameof(Connection)) && Connection is { } piped)
         {
             // A piped session is input like any other, so it must agree with -ConfigFile.
-            _ = (_choice with { Connection = null, Inputs = [piped.Origin] }).Resolve(OpenOwn);
+            _ = (choice with { Connection = null, Inputs = [piped.Origin] }).Resolve(OpenOwn);
         }
 
-        return _choice.Resolve(OpenOwn) ?? throw ErrorTable.Own(ErrorTable.NotConnected, "no cluster is connected or specified");
+        return choice.Resolve(OpenOwn) ?? throw ErrorTable.Own(ErrorTable.NotConnected, "no cluster is connected or specified");
     }
 }

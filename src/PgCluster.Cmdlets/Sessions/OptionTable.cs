@@ -13,13 +13,17 @@ internal static class OptionTable
         var read = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (DictionaryEntry entry in options ?? new Hashtable())
         {
-            read[Text(entry.Key)] = Text(entry.Value);
+            read[Text(entry.Key)] = Text(
+                entry.Value ?? throw new PgClusterException(Reason.InvalidArgument, $"the value of {entry.Key} is $null")
+                {
+                    Remedy = "specify a value, or '' for an empty one",
+                });
         }
 
         return read;
     }
 
-    private static string Text(object? value) => (value is PSObject wrapped ? wrapped.BaseObject : value) switch
+    public static string Text(object? value) => (value is PSObject wrapped ? wrapped.BaseObject : value) switch
     {
         null => "",
         string text => text,

@@ -66,6 +66,15 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
         }
     }
 
+    /// <summary>Adds the properties by which an output selects this move in the next cmdlet. They show no password.</summary>
+    private protected PSObject WithUris(object output)
+    {
+        var noted = PSObject.AsPSObject(output);
+        noted.Properties.Add(new PSNoteProperty(nameof(SourceUri), ShownUris.Show(ShownUris.AsGiven(SourceUri))));
+        noted.Properties.Add(new PSNoteProperty(nameof(TargetUri), ShownUris.Show(ShownUris.AsGiven(TargetUri))));
+        return noted;
+    }
+
     /// <summary>Gives the connection to somebody who closes it.</summary>
     private protected SwitchoverClient Detach()
     {

@@ -1,3 +1,5 @@
+using System.Management.Automation.Host;
+
 namespace PgCluster;
 
 /// <summary>
@@ -6,15 +8,19 @@ namespace PgCluster;
 /// </summary>
 public sealed class SwitchoverOperation : IOperationObserver, IProgress<SwitchoverProgress>, IDisposable
 {
+    private const double ExitSeconds = 30;
+
     private readonly CancellationTokenSource _stop = new();
     private readonly Task<OperationReport> _run;
+    private readonly PSHostUserInterface _host;
     private volatile PlanStep? _step;
     private volatile SwitchoverProgress? _progress;
 
     /// <summary>Begins the move. At its end the databases are closed, and so is a session that was opened for it.</summary>
-    internal SwitchoverOperation(IOperation move, IAsyncDisposable switchover, PgClusterSession? own)
+    internal SwitchoverOperation(IOperation move, IAsyncDisposable switchover, PgClusterSession? own, PSHostUserInterface host)
     {
-        Plan = move.Plan;
+        (Plan, _host) = (move.Plan, host);
+        AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
         _run = Task.Run(async () =>
         {
             try
@@ -26,6 +32,7 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
             }
             finally
             {
+                AppDomain.CurrentDomain.ProcessExit -= OnProcessExit;
                 if (own is not null)
                 {
                     await own.CloseAsync();
@@ -80,5 +87,22 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
     {
         Cancel();
         _stop.Dispose();
+    }
+
+    /// <summary>Lets a cutover finish, and fails the process if the move has not succeeded.</summary>
+    private void OnProcessExit(object? sender, EventArgs e)
+    {
+        var isAbandoned = !_stop.IsCancellationRequested;
+        if (isAbandoned)
+        {
+            Cancel();
+        }
+
+        Wait(ExitSeconds);
+        if (isAbandoned && Report?.Outcome != OperationOutcome.Succeeded)
+        {
+            Environment.ExitCode = Environment.ExitCode == 0 ? 1 : Environment.ExitCode;
+            _host.WriteErrorLine($"PowerShell exited before the database move to {Plan.To} had finished. Use Start-PgSwitchover -Wait.");
+        }
     }
 }

@@ -11,7 +11,7 @@ internal sealed class CmdletInput
     private static readonly PropertyInfo? PipelineObject =
         typeof(InternalCommand).GetProperty("CurrentPipelineObject", BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.Public);
 
-    private static readonly string[] ClusterParameters =
+    public static readonly string[] ClusterParameters =
         [nameof(ClusterCmdlet.Connection), nameof(ClusterCmdlet.ConfigFile), nameof(ClusterCmdlet.Cluster)];
 
     private readonly PSCmdlet _cmdlet;
@@ -27,7 +27,7 @@ internal sealed class CmdletInput
         IsCluster = IsClusterName || (_piped is not null && ObjectNames.IsCluster(_piped));
         Origins =
         [
-            .. Bound.Where(parameter => parameter.Key != nameof(ClusterCmdlet.Connection))
+            .. Bound.Where(parameter => parameter.Key is not (nameof(ClusterCmdlet.Connection) or nameof(ClusterCmdlet.Cluster)))
                 .SelectMany(parameter => parameter.Value is string[] names ? names.Cast<object?>() : [parameter.Value])
                 .Append(_piped).Select(ObjectOrigins.Of).OfType<ClusterOrigin>().Distinct(),
         ];
@@ -42,7 +42,11 @@ internal sealed class CmdletInput
     /// <summary>True if the pipeline object is a part of a cluster, such as a node, and selects only that cluster.</summary>
     public bool SelectsOnlyItsCluster => _piped is not null && !IsCluster && !IsEvent && _fromPipeline.IsSubsetOf(ClusterParameters);
 
-    private bool IsCluster { get; }
+    /// <summary>The pipeline object; null if there is none.</summary>
+    public PSObject? Record => _piped;
+
+    /// <summary>True if the pipeline object is a whole cluster.</summary>
+    public bool IsCluster { get; }
 
     private bool IsClusterName => _piped?.BaseObject is string && IsPiped(nameof(ClusterCmdlet.Connection));
 

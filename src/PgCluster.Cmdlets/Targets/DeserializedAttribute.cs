@@ -34,10 +34,13 @@ public sealed class DeserializedAttribute : ArgumentTransformationAttribute
         return record;
     }
 
+    /// <summary>Null unless the value is a deserialized time.</summary>
+    internal static DateTimeOffset? TimeOf(object? value) =>
+        value is PSObject time && time.Properties[nameof(DateTimeOffset.UtcTicks)]?.Value is long ticks ? new(ticks, TimeSpan.Zero) : null;
+
     private static object? Convert(object? value, Type type) => type is { IsInterface: true, GenericTypeArguments: [var item] }
         ? LanguagePrimitives.ConvertTo(
             (LanguagePrimitives.GetEnumerable(value)?.Cast<object?>() ?? []).Select(Restore).ToArray(), item.MakeArrayType(), null)
-        : value is PSObject time && time.Properties[nameof(DateTimeOffset.UtcTicks)]?.Value is long ticks
-            ? new DateTimeOffset(ticks, TimeSpan.Zero)
+        : TimeOf(value) is { } time ? time
         : value is null ? null : LanguagePrimitives.ConvertTo(ObjectOrigins.Unwrap(value), type, null);
 }

@@ -10,6 +10,7 @@ internal static class ObjectNames
     /// <summary>The names of this kind, such as "node"; empty if the object has none.</summary>
     public static string[] Of(PSObject item, string kind) => (kind, TypeOf(item)) switch
     {
+        ("session", nameof(PreflightCheck)) => Read(item, "Name") is ["ClientWaits"] ? Split(Read(item, "Objects")) : [],
         ("session", _) => (Read(item, "Id"), Read(item, "Node"), Read(item, "Pid")) switch
         {
             ([], [var node], [var pid]) => [$"{node}:{pid}"],
@@ -29,6 +30,12 @@ internal static class ObjectNames
     public static bool IsCluster(PSObject item) => TypeOf(item) is { } type
         ? type is nameof(ClusterSummary) or nameof(PlaygroundInfo) or nameof(PgClusterSession)
         : item.Properties["Node"] is null && item.Properties["Name"] is null && Read(item, "Connection", "ConfigFile") is not [];
+
+    /// <summary>The nodes for which a row of a setting applies; empty for the whole cluster.</summary>
+    public static string[] ScopeOfSetting(PSObject row) => Split(
+        Read(row, "Source") is [] or [nameof(SettingSource.Node) or nameof(SettingSource.AlterSystem)]
+            ? Read(row, "Node", "Nodes")
+            : Read(row, "Node"));
 
     public static bool IsOperation(PSObject item) => TypeOf(item) is nameof(OperationReport) or nameof(OperationPlan);
 

@@ -10,10 +10,10 @@ namespace PgCluster.Adapters.Postgres;
 internal static class UserQuery
 {
     /// <exception cref="PgClusterException"><see cref="Reason.QueryFailed"/>, <see cref="Reason.PostgresUnavailable"/>.</exception>
-    public static async Task RunAsync(NodeConfig node, PostgresConfig config, QueryRequest request, CancellationToken cancellationToken)
+    public static async Task RunAsync(NodeConfig node, ClusterConfig cluster, QueryRequest request, CancellationToken cancellationToken)
     {
         var statements = SqlScript.Parse(request.Sql, request.Parameters);
-        var isLoggedIn = false;
+        var (config, isLoggedIn) = (cluster.Postgres, false);
         try
         {
             await using var source = new NpgsqlSlimDataSourceBuilder(SettingsFor(node, config, request).ConnectionString)
@@ -41,7 +41,7 @@ internal static class UserQuery
                 ? $"$env:PGUSER = '{config.User}' and $env:PGPASSFILE = '{config.PasswordFile}'"
                 : "PGUSER and PGPASSFILE";
             var hint = !isLoggedIn && request.User is null && ServerProbe.IsRefusal(e) ? $"; pass -Credential, or set {login}" : "";
-            throw new PgClusterException(reason, $"the query failed on {node.Name}: {DriverError.Describe(e)}{hint}", e)
+            throw new PgClusterException(reason, $"the query failed on {cluster.Name}/{node.Name}: {DriverError.Describe(e)}{hint}", e)
             {
                 Target = node.Name,
             };

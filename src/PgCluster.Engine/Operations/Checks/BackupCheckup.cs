@@ -21,7 +21,7 @@ internal static class BackupCheckup
             return view.Manager.Has(ManagerCapability.ServerControl) && view.Primary is { Postgres.Archive: null } primary
                 && !HostPort.IsLoopback(primary.Node.Host)
                     ? [new(Configured, CheckStatus.Warning, "the cluster takes no backups and archives no WAL",
-                        "set up backups (docs/how-to/backups.md), or skip this check if another tool takes them")]
+                        "set up backups (Get-Help about_PgGuide_backups), or skip this check if another tool takes them")]
                     : [];
         }
 

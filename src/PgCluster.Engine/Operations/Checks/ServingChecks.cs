@@ -78,7 +78,7 @@ internal static class ServingChecks
                 Logins, node, LoginFaults(view, server).Concat(PoolerFaults(view, server.Access)), ServingRule.DescribeLogins, LoginRemedy),
             .. new[] { server.Access.Doubt }.OfType<string>().Select(doubt => new PreflightCheck(
                 Logins, CheckStatus.Warning, $"the logins to {node.Name} were not checked completely: {doubt}",
-                "reload PostgreSQL, or grant the privileges that docs/how-to/configure.md lists") { Node = node.Name }),
+                "reload PostgreSQL, or grant the privileges that Get-Help about_PgGuide_configure lists") { Node = node.Name }),
         ];
 
         IEnumerable<PreflightCheck> Checks(

@@ -87,10 +87,8 @@ internal static class SlotCheckup
             (0, _) => new("SlotRetention", CheckStatus.Passed, "no external slot retains WAL"),
             (_, null) => new(
                 "SlotRetention", CheckStatus.Warning, "the agent does not report max_slot_wal_keep_size", "upgrade the agent"),
-            (var others, < 0) => new("SlotRetention", CheckStatus.Warning,
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{others} slots on {name} can retain WAL until the disk is full (max_slot_wal_keep_size = -1)"),
+            (_, < 0) => new("SlotRetention", CheckStatus.Warning,
+                $"external slots on {name} can retain WAL until the disk is full (max_slot_wal_keep_size = -1)",
                 "set max_slot_wal_keep_size to a size that fits on the disk"),
             (_, var limit) => new(
                 "SlotRetention", CheckStatus.Passed,

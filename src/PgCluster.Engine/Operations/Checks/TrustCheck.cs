@@ -14,7 +14,7 @@ internal static class TrustCheck
                       group node.Key by addresses into nodes
                       select new PreflightCheck("TrustOverTcp", CheckStatus.Warning,
                           $"pg_hba.conf on {string.Join(", ", nodes)} admits clients from {nodes.Key} without authentication",
-                          "replace trust by scram-sha-256; docs/how-to/settings.md also shows how to change the generated rules");
+                          "replace trust by scram-sha-256; Get-Help about_PgGuide_settings also shows how to change the generated rules");
         return known.Count == 0 ? [] : trusted.DefaultIfEmpty(new(
             "TrustOverTcp", CheckStatus.Passed,
             $"pg_hba.conf on {string.Join(", ", known.Select(node => node.Key))} trusts no TCP client"));

@@ -39,7 +39,7 @@ internal static class RepairChecks
                 ? new(
                     "CanComeBack", CheckStatus.Failed,
                     $"{request.Node} cannot rejoin as a standby of {leader} with method {request.Method}: {decided.Why}",
-                    "try another -Method; docs/how-to/recovery.md lists the requirements of a base backup")
+                    "try another -Method; Get-Help about_PgGuide_troubleshooting lists the requirements of a base backup")
                 : new("CanComeBack", CheckStatus.Passed, $"{decided.Method}: {decided.Why}"),
             .. Limits(view, request.Node),
             .. Waiting(view, request.Node, decided.Method),

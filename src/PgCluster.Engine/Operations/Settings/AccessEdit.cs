@@ -27,7 +27,7 @@ internal static class AccessEdit
         HbaRule[] stored = [.. access.Rules.Select(HbaRule.Parse)];
         access = (request.Rules ?? []).Concat(request.AddRules ?? []).Where(GeneratedLogin.IsOne)
             .Aggregate(access, (changed, text) => Read(text, () => GeneratedLogin.Parse(text).ApplyTo(changed)));
-        var rules = RulesOf(request.Rules)?.Where(rule => rule.Comment != ManagedAccess.Generated).ToList() ?? [.. stored];
+        var rules = RulesOf(request.Rules)?.ToList() ?? [.. stored];
         foreach (var rule in request.RemoveRules?.Select(text => Parse(text, stored)) ?? [])
         {
             if (rule.Comment == ManagedAccess.Generated || rules.RemoveAll(r => r.Text == rule.Text) == 0)
@@ -59,7 +59,8 @@ internal static class AccessEdit
         };
 
         IEnumerable<HbaRule>? RulesOf(IEnumerable<string>? lines) =>
-            lines?.Where(text => !GeneratedLogin.IsOne(text)).Select(text => Parse(text, stored));
+            lines?.Where(text => !GeneratedLogin.IsOne(text)).Select(text => Parse(text, stored))
+                .Where(rule => rule.Comment != ManagedAccess.Generated);
     }
 
     /// <summary>A rejection precedes all rules, unless it rejects every login. Any other rule precedes those that would hide it.</summary>

@@ -28,10 +28,11 @@ internal static class SettingPolicy
     public static bool BelongsToHost(string name) => WhyRefused(name) is not null || HostSpecific.Contains(name);
 
     /// <summary>False for a line of another server's file that would also replace this cluster's certificate or WAL archive.</summary>
-    public static bool IsMerged(string name, ClusterConfig config) => name switch
+    /// <param name="config">Null to assume that the cluster has both.</param>
+    public static bool IsMerged(string name, ClusterConfig? config) => name switch
     {
-        "ssl" or "ssl_cert_file" or "ssl_key_file" => config.Postgres.CaFile.Length == 0,
-        "archive_mode" or "archive_command" or "archive_library" or "restore_command" => !config.Backup.IsEnabled,
+        "ssl" or "ssl_cert_file" or "ssl_key_file" => config?.Postgres.CaFile.Length == 0,
+        "archive_mode" or "archive_command" or "archive_library" or "restore_command" => config?.Backup.IsEnabled == false,
         _ => !BelongsToHost(name),
     };
 

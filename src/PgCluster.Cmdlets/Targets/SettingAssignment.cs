@@ -1,0 +1,55 @@
+using System.Collections;
+using System.Management.Automation;
+
+namespace PgCluster.Cmdlets;
+
+/// <summary>One value for Set-PgClusterSetting.</summary>
+/// <param name="IsNumber">True if PowerShell may have removed a unit from the value.</param>
+/// <param name="Node">Null for the whole cluster.</param>
+internal sealed record SettingAssignment(string Name, string Value, bool IsNumber, string? Node = null)
+{
+    public static SettingAssignment Of(string name, object? value) => ObjectOrigins.Unwrap(value) is { } plain
+        ? new(name, OptionTable.Text(plain), plain is IFormattable)
+        : throw Invalid($"the value of {name} is $null", "use '' for an empty value, or Reset-PgClusterSetting to remove it");
+
+    public static IEnumerable<SettingAssignment> OfTable(IDictionary table) =>
+        table.Keys.Cast<object>().Select(key => Of($"{key}", table[key]));
+
+    /// <summary>An empty cell is a missing value, unless the row comes from Get-PgClusterSetting.</summary>
+    /// <param name="value">Replaces the row's value, unless it is null.</param>
+    public static SettingAssignment OfRow(PSObject row, object? value)
+    {
+        var name = $"{(row.Properties["Name"] ?? row.Properties["Setting"])?.Value}".Trim();
+        var cell = ObjectOrigins.Unwrap(row.Properties[nameof(Value)]?.Value);
+        if (name.Length == 0 || (value ?? row.Properties[nameof(Value)]) is null)
+        {
+            throw Invalid(
+                $"the input has no Name and Value; its columns are '{string.Join("', '", row.Properties.Select(p => p.Name))}'",
+                "correct the row, the header or the -Delimiter of Import-Csv");
+        }
+
+        return value is null && row.Properties["Source"] is null && string.IsNullOrWhiteSpace($"{cell}")
+            ? throw Invalid($"the row of {name} has no value", $"for an empty value, run Set-PgClusterSetting {name} ''")
+            : Of(name, value ?? cell);
+    }
+
+    /// <summary>Values with the same nodes share one rollout.</summary>
+    public static SettingsRequest[] ToRequests(IReadOnlyList<SettingAssignment> all)
+    {
+        var twice = all.GroupBy(one => $"{one.Name} {one.Node}", StringComparer.OrdinalIgnoreCase).FirstOrDefault(same => same.Count() > 1);
+        return twice is not null ? throw Invalid($"the input has several values of {twice.First().Name}", "keep one of them") :
+        [
+            .. from one in all
+               group one.Node by (one.Name, one.Value, one.IsNumber, one.Node is null) into nodes
+               group nodes.Key by string.Join(',', nodes) into values
+               select new SettingsRequest
+               {
+                   Values = values.ToDictionary(one => one.Name, string? (one) => one.Value),
+                   Numbers = [.. values.Where(one => one.IsNumber).Select(one => one.Name)],
+                   Nodes = values.Key.Length == 0 ? null : values.Key.Split(','),
+               },
+        ];
+    }
+
+    private static PgClusterException Invalid(string message, string remedy) => new(Reason.InvalidArgument, message) { Remedy = remedy };
+}
