@@ -23,6 +23,7 @@ internal sealed partial class ClusterConnection
         var reading = ReadConsensusAsync(site, cancellationToken);
         var suspended = site.Observer.SuspendedAsync(cancellationToken);
         await Task.WhenAll(looking, reading, suspended);
+        await _sites.ThrowIfLockedOutAsync((await looking).Any(probe => probe.Report is not null), cancellationToken);
         return HealthRows.Nodes(site.Config, await looking, await reading, await suspended);
     }
 

@@ -8,8 +8,12 @@ internal sealed class DaemonClient(ClusterSites sites)
     /// each that does not.
     /// </summary>
     public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> ListAsync(
-        CancellationToken cancellationToken) =>
-        await (await sites.NowAsync(cancellationToken)).Daemons.ListAsync(cancellationToken);
+        CancellationToken cancellationToken)
+    {
+        var found = await (await sites.NowAsync(cancellationToken)).Daemons.ListAsync(cancellationToken);
+        await sites.ThrowIfLockedOutAsync(found.Daemons.Count > 0, cancellationToken);
+        return found;
+    }
 
     /// <summary>Tests whether a new process could replace a daemon. The daemon keeps running.</summary>
     public async Task<DaemonRehearsal> RehearseAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>

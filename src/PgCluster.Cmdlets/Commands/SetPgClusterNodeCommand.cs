@@ -87,7 +87,8 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
         };
 
         // With an option on the command line, the input only selects nodes: its other values may be outdated.
-        _isRow = _options == NoOptions && Input.Record?.BaseObject is PSCustomObject;
+        _isRow = _options == NoOptions && Input.Record?.BaseObject is PSCustomObject
+            && ObjectNames.TypeOf(Input.Record) is null or nameof(ClusterNode);
         if (_isRow)
         {
             var row = new NodeRow(Input.Record!);

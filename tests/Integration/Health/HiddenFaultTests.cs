@@ -83,9 +83,8 @@ public sealed class HiddenFaultTests(ClusterLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Only_the_plan_of_a_failover_connects_to_a_database_with_unlogged_tables()
+    public async Task The_checks_and_the_plan_of_a_failover_leave_no_session_in_a_database()
     {
-        Assert.SkipWhen(PostgresInstance.Major < 14, "not applicable: pg_stat_database.sessions came with PostgreSQL 14");
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
         await ExecuteAsync(primary, "CREATE DATABASE it_idle");
@@ -95,16 +94,16 @@ public sealed class HiddenFaultTests(ClusterLab lab)
             await lab.Cluster.GetClusterAsync(Token);
             await lab.Cluster.CheckAsync(Token);
             await PlanAsync(new());
-            await Poll.UntilAsync("the plan's session is counted", async () => await SessionsAsync() > 1);
-            Assert.Equal(2, await SessionsAsync());
+            await Poll.UntilAsync("their sessions are counted", async () => await CountAsync("sessions") > 2);
+            await Poll.UntilAsync("their sessions have ended", async () => await CountAsync("numbackends") == 0);
         }
         finally
         {
             await ExecuteAsync(primary, "DROP DATABASE it_idle");
         }
 
-        async Task<long> SessionsAsync() =>
-            (long)(await ExecuteAsync(primary, "SELECT sessions FROM pg_stat_database WHERE datname = 'it_idle'"))!;
+        async Task<long> CountAsync(string column) =>
+            (long)(await ExecuteAsync(primary, $"SELECT {column}::bigint FROM pg_stat_database WHERE datname = 'it_idle'"))!;
     }
 
     [Fact]
