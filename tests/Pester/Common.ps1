@@ -75,6 +75,12 @@ function Get-ErrorOf {
 # The operations of this user, newest first. The agents add entries of their own at any time.
 function Get-OwnHistory { Get-PgClusterHistory | Where-Object Actor -EQ "$([Environment]::UserName)@$([Environment]::MachineName)" }
 
+# The first PowerShell example of a page of the manual.
+function Get-OpeningExample([string] $Page) {
+    if ((Get-Content -Raw "$Repository/$Page") -notmatch '(?s)```powershell\n(.*?)```') { throw "$Page has no example" }
+    [scriptblock]::Create($Matches[1])
+}
+
 # What Tab offers at the end of a line.
 function Get-Completion {
     param([Parameter(Mandatory)] [string] $Line)

@@ -18,8 +18,8 @@ BeforeAll {
         throw 'a playground named demo is on this machine already: remove it, or run these tests elsewhere'
     }
 
-    # Roles are adjusted where the list of synchronous standbys is the leader's.
-    $demo = New-PgPlayground demo
+    & (Get-OpeningExample docs/tutorial/playground.md) | Disconnect-PgCluster
+    $demo = Get-PgPlayground demo
     $env:PGPASSFILE, $env:PGUSER = $demo.PasswordFile, 'postgres'
 
     # A cluster with a past, as the examples of the history expect it.
@@ -100,11 +100,10 @@ Describe 'The opening example of a page' {
         $here = 'docs/how-to/applications.md', 'docs/how-to/monitoring.md', 'docs/how-to/runbooks.md', 'docs/how-to/troubleshooting.md',
             'docs/how-to/replication-slots.md', 'docs/how-to/settings.md', 'docs/how-to/failover.md', 'docs/how-to/database-move.md'
 
-        # The last three tests run the same commands with their own arguments. The others read the page.
         $elsewhere = @{
             'first-cluster' = 'Hosts/NewCluster.ps1'; 'backups' = 'Hosts/NewCluster.ps1'; 'restore' = 'Hosts/NewCluster.ps1'
             'maintenance' = 'Hosts/HostEvents.ps1'; 'configure' = 'Hosts/ManualSetup.ps1'; 'major-upgrade' = 'MajorUpgrade.Tests.ps1'
-            'playground' = 'Runbook.Tests.ps1'; 'patroni' = 'Patroni.Tests.ps1'; 'pacemaker' = 'Pacemaker.Tests.ps1'
+            'playground' = 'Examples.Tests.ps1'; 'patroni' = 'Patroni.Tests.ps1'; 'pacemaker' = 'Pacemaker.Tests.ps1'
         }
         $others = Get-ChildItem "$Repository/docs/tutorial", "$Repository/docs/how-to" |
             Where-Object { "docs/how-to/$($_.Name)" -notin $here -and (Get-Content $_ -First 1) -like '# *' } |
@@ -112,18 +111,17 @@ Describe 'The opening example of a page' {
     }
 
     It 'runs in another test: <Page>' -ForEach $others {
-        Test-Path "$PSScriptRoot/$runner" -PathType Leaf | Should -BeTrue
+        "$PSScriptRoot/$runner" | Should -FileContentMatch "^[^#]*docs/.*/$page.md"
     }
 
     It 'runs on a playground: <_>' -Tag Cluster -ForEach $here {
-        $opening = [regex]::Match((Get-Content -Raw "$Repository/$_"), '(?s)```powershell\n(.*?)```').Groups[1].Value
-        $opening | Should -Not -BeNullOrEmpty
+        $opening = Get-OpeningExample $_
         $ConfirmPreference = 'None'
         $connected = Connect-PgCluster $demo.ConfigFile
         try {
             Wait-Until { Test-PgFailover } 'the cluster to be calm'
             $old, $new = if ($opening -match 'PgSwitchover') { New-DatabasePair }
-            & ([scriptblock]::Create($opening)) 3>$null 4>$null 6>$null | Out-String -Width 140 | Write-Host
+            & $opening 3>$null 4>$null 6>$null | Out-String -Width 140 | Write-Host
             if ($old) { Remove-DatabasePair $old $new }
         }
         finally {

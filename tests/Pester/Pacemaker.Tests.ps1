@@ -48,12 +48,14 @@ Describe 'A cluster under Pacemaker' -Tag Cluster -Skip:(-not $possible) {
     It 'moves its primary to the synchronous standby, and no client notices' {
         $old = (Get-PgCluster).Primary
         $next = (Get-PgClusterNode | Where-Object SyncState -EQ 'Sync').Name
-        $report, $gap = Measure-PgWriteGap -PauseBetweenCommits 20ms -Writers 4 -PassThru { Invoke-PgFailover -Reason 'a kernel update' -Confirm:$false }
+        $ConfirmPreference = 'None'
+        $report, $gap = Measure-PgWriteGap -PauseBetweenCommits 20ms -Writers 4 -PassThru (Get-OpeningExample docs/how-to/pacemaker.md)
+        $report | Out-String | Write-Host
         $report.Outcome | Should -Be 'Succeeded' -Because $report.Error
         $report.OldPrimary, $report.NewPrimary | Should -Be $old, $next
         $gap.Errors | Should -BeNullOrEmpty
         $gap.LostCommits + $gap.DoubledCommits | Should -Be 0
-        (Get-PgClusterHistory -First 1).Why | Should -Be 'a kernel update'
+        (Get-PgClusterHistory -First 1).Why | Should -Be 'kernel update'
         Wait-Calm
         (Get-PgPooler).State | Sort-Object -Unique | Should -Be 'Active'
     }

@@ -58,6 +58,9 @@ Describe 'A cluster under Patroni' -Tag Cluster -Skip:(-not $possible) {
 
     It 'shows its nodes and passes its checks' {
         Get-PgCluster | ForEach-Object { $_.Name, $_.Manager } | Should -Be 'shop', 'patroni'
+        $opening = (Get-OpeningExample docs/how-to/patroni.md) -replace 'http://\S+', $url
+        Invoke-Fresh $opening | Tee-Object -Variable shown | Write-Host
+        $shown | Should -Match 'db\d +Primary'
         (Get-PgClusterNode).Role | Sort-Object | Should -Be 'Primary', 'Standby'
         (Test-PgCluster -Detailed | Where-Object Status -EQ Failed).Evidence | Should -BeNullOrEmpty
         (Watch-PgPrimary | Select-Object -First 1).Primary | Should -Be (Get-PgCluster).Primary
