@@ -99,8 +99,8 @@ internal sealed partial class ClusterConnection
     /// <summary>Asks every running node what an application would get from it.</summary>
     internal async Task<ClusterView> TryServingAsync(TrialScope scope, CancellationToken cancellationToken)
     {
-        var observer = (await _sites.NowAsync(cancellationToken)).Observer;
-        return await observer.TryServingAsync(await observer.ObserveAsync(cancellationToken), cancellationToken, scope);
+        var observer = new ClusterObserver((await _sites.NowAsync(cancellationToken)).Scope with { Trials = scope });
+        return await observer.TryServingAsync(await observer.ObserveAsync(cancellationToken), cancellationToken);
     }
 
     /// <summary>Only the results of the selected checks are valid.</summary>

@@ -64,7 +64,7 @@ internal sealed partial class DrainOnStop
     /// </summary>
     private async Task<string?> TryAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
     {
-        var handover = new NodeSuspensionOperation(_cluster, request);
+        var handover = new NodeSuspensionOperation(_cluster with { Trials = TrialScope.Next }, request);
         var plan = await handover.PlanAsync(cancellationToken);
         if (plan.Refusal is { } refusal)
         {

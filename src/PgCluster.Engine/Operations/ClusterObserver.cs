@@ -135,8 +135,8 @@ internal sealed class ClusterObserver(ClusterScope cluster)
     }
 
     /// <inheritdoc cref="ClusterInspector.TryServingAsync"/>
-    public Task<ClusterView> TryServingAsync(ClusterView view, CancellationToken cancellationToken, TrialScope scope = TrialScope.All) =>
-        _inspector.TryServingAsync(view, scope, cancellationToken);
+    public Task<ClusterView> TryServingAsync(ClusterView view, CancellationToken cancellationToken) =>
+        _inspector.TryServingAsync(view, cluster.Trials, cancellationToken);
 
     /// <summary>Observes the cluster, including the expensive facts that a restart plan needs.</summary>
     public async Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) =>

@@ -11,6 +11,9 @@ internal sealed record ClusterScope(
 {
     /// <summary>The name in the certificate of the client for which an agent runs the operation; otherwise null.</summary>
     public string? Caller { get; init; }
+
+    /// <summary>The databases that a plan tries. Hundreds take too long for a plan that repeats another, or for a shutdown.</summary>
+    public TrialScope Trials { get; init; } = TrialScope.All;
 }
 
 /// <summary>An operation that runs under the cluster lock and writes its report to the cluster's history.</summary>

@@ -102,7 +102,8 @@ internal sealed class OperationHost(ClusterScope cluster) : IOperationHost
 
     private async Task<bool> PlanAndStartAsync(OperationOrder order, string? caller)
     {
-        if (Create(cluster with { Config = cluster.Config with { Failover = order.Options }, Caller = caller }, order) is not { } operation)
+        var scope = cluster with { Config = cluster.Config with { Failover = order.Options }, Caller = caller, Trials = TrialScope.Next };
+        if (Create(scope, order) is not { } operation)
         {
             return false;
         }

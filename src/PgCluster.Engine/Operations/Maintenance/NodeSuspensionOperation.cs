@@ -176,7 +176,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
 
     private async Task<string> FailOverAsync(CancellationToken cancellationToken)
     {
-        var failover = FailoverOperation.For(Cluster, NodeSuspensionChecks.FailoverOf(request, Token.LockKey));
+        var failover = FailoverOperation.For(
+            Cluster with { Trials = TrialScope.Next }, NodeSuspensionChecks.FailoverOf(request, Token.LockKey));
         await failover.PlanAsync(cancellationToken);
         var report = await failover.RunAsync(null, cancellationToken);
         if (report.NewPrimary != request.Node)
