@@ -174,11 +174,11 @@
       Columns="Name, Local, Consensus, HealthyVotes:0, Needed:0, Administrative, Evidence" />
     <Table Type="NodeVote" Columns="Observer, Healthy, AttemptAgeSeconds:0.0, SuccessAgeSeconds:0.0, LatencyMs:0.0, Evidence" />
     <Table Type="ClusterSetting" GroupBy="Cluster" Wrap="true" Columns="Name, Source, Nodes, PendingValue, Value" />
-    <Table Type="SettingChange" Wrap="true" Columns="Order:0, Node, Name, Action, Change" />
+    <Table Type="SettingChange" GroupBy="Cluster" Wrap="true" Columns="Order:0, Node, Name, Action, Change" />
     <Table Type="SettingDifference" Wrap="true" Columns="Name, Node, Difference" />
     <Table Type="ClusterAccessRule" GroupBy="Cluster" Wrap="true" Columns="Position:0, Type, Database, User, Address, Method" />
     <Table Type="ScheduledOperation" GroupBy="Cluster" Wrap="true" Columns="Id, At, IsStarted, Description" />
-    <Table Type="ClusterBackup" Wrap="true" Columns="Label, Type, Finished, Until, PG:0, TL:0, MiB:0, StoredMiB:0" />
+    <Table Type="ClusterBackup" Wrap="true" Columns="Label, Type, Finished, Until, PG:0, MiB:0, StoredMiB:0" />
     <Table Type="RestorableRange" Wrap="true" Columns="PG:0, TL:0, IsCurrent, From, To, MissingSegment" />
     <Table Type="BackupTestResult" Wrap="true" Columns="Label, Node, Passed, RecoverySeconds:0.0, Error" />
     <Table Type="LostWrite" Wrap="true" Columns="Database, Table, Kind, Change" />

@@ -169,6 +169,18 @@ Describe 'The target of a cmdlet' {
         { Export-PgClusterSetting "$TestDrive/one.conf" -Cluster a, pester-shop -Force } | Should -Throw '*one -Path*'
     }
 
+    It 'is not guessed from the row <Csv>' -ForEach @(
+        @{ Csv = 'Name,Value,Node /jit,on,pg01'; Cause = 'space' }, @{ Csv = 'Cluster ,Name,Value/b,jit,on'; Cause = 'space' }
+        @{ Csv = 'Name,Value,NodeName/jit,on,pg01'; Cause = 'unknown column' }, @{ Csv = 'Name;Value/jit;on'; Cause = '-Delimiter' }
+        @{ Csv = 'Cluster,Name,Value/a,jit,on/,work_mem,1MB'; Cause = 'Cluster is empty' }
+    ) {
+        { $Csv -split '/' | ConvertFrom-Csv | Set-PgClusterSetting -ErrorAction Continue } | Should -Throw "*$Cause*"
+    }
+
+    It 'is not selected by the blank rows of a spreadsheet' {
+        "$('Cluster,Name,Weight', 'a,pg01,1', ',,' | ConvertFrom-Csv | Get-PgClusterNode)" | Should -Be a/pg01
+    }
+
     It 'is never the default cluster when -Cluster is unknown or null' {
         foreach ($cmdlet in $cmdlets.Where{ $_.Parameters.ContainsKey('Connection') }) {
             $cmdlet.ResolveParameter('Cluster') | Should -Not -BeNullOrEmpty

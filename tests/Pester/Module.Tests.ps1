@@ -337,7 +337,7 @@ Describe 'The views' {
             $type | Should -Not -BeNullOrEmpty -Because $view.ViewSelectedBy.TypeName
             $used = @($view.SelectNodes('.//PropertyName').InnerText) + @([regex]::Matches($view.InnerXml, '\$_\.(\w+)').ForEach({ $_.Groups[1].Value }))
             foreach ($property in $used | Where-Object { $_ }) {
-                $known = @($type.GetProperties().Name) + (Get-TypeData $type.FullName).Members.Keys + 'Status', 'Name', 'ToString', 'PSObject' + @(if ($type -eq [PgCluster.PreflightCheck]) { 'Cluster' })
+                $known = @($type.GetProperties().Name) + (Get-TypeData $type.FullName).Members.Keys + 'Status', 'Name', 'ToString', 'PSObject' + @(if ($type.Name -in 'PreflightCheck', 'SettingChange') { 'Cluster' })
                 $known | Should -Contain $property -Because "the view of $type shows it"
             }
         }

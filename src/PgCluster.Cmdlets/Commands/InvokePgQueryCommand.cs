@@ -23,7 +23,8 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
     public string? File { get; set; }
 
     /// <summary>The values of the parameters: a hashtable for <c>@name</c>, or a list for <c>$1</c>, <c>$2</c> and so on.</summary>
-    [Parameter(Position = 1)]
+    [Parameter(Position = 1, ParameterSetName = nameof(Query))]
+    [Parameter(ParameterSetName = nameof(File))]
     [Alias("SqlParameter")]
     [AllowNull]
     public object?[]? Parameter { get; set; }

@@ -15,6 +15,7 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
     private const string Rows = "Rows";
 
     private readonly ClusterBatches<SettingAssignment> _batches = new();
+    private readonly HashSet<string> _skipped = [];
     private SettingAssignment[] _current = [];
 
     /// <summary>The new values by name, such as <c>@{ max_connections = 400; work_mem = '64MB' }</c>. Put sizes in quotes.</summary>
@@ -81,7 +82,11 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
     {
         if (CopiesInput && Value is null && !Input.Origins.All(Session.Origin.Matches) && !SettingsPresentation.IsCopied(_current[0].Name))
         {
-            pipeline.Warning($"{_current[0].Name} is not copied to cluster '{Session}', because it belongs to one host or cluster.");
+            if (_skipped.Add(_current[0].Name))
+            {
+                pipeline.Warning($"{_current[0].Name} is not copied, because it belongs to one host or cluster.");
+            }
+
             return Task.CompletedTask;
         }
 

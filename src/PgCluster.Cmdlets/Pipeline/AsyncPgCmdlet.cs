@@ -20,6 +20,8 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     /// <summary>Null unless the cmdlet has the verb Test.</summary>
     internal TestVerdict? Verdict => field ??= this is ITestCmdlet options ? new(this, options) : null;
 
+    private protected virtual bool SkipsRecord => false;
+
     /// <summary>True if the cmdlet neither changes a cluster nor waits for it. Only a query may select nothing.</summary>
     private protected bool IsQuery =>
         MyInvocation.MyCommand is CmdletInfo { Verb: "Get" or "Test" or "Watch" or "Show" or "Export" or "Compare" };
@@ -65,7 +67,13 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         BeginAsync);
 
     /// <inheritdoc/>
-    protected sealed override void ProcessRecord() => Run(PrepareProcess, ProcessAsync);
+    protected sealed override void ProcessRecord()
+    {
+        if (!SkipsRecord)
+        {
+            Run(PrepareProcess, ProcessAsync);
+        }
+    }
 
     /// <inheritdoc/>
     protected sealed override void EndProcessing()

@@ -23,7 +23,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// The default is the cluster of the input object, and then the default session. See <c>about_PgCluster</c>.
     /// </summary>
     [Parameter(ValueFromPipelineByPropertyName = true)]
-    [ValidateNotNullOrEmpty]
+    [ValidateNotNull]
     [NameFromObject("cluster")]
     [ArgumentCompleter(typeof(KnownClusterCompleter))]
     public string[]? Cluster { get; set; }
@@ -70,6 +70,8 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// <summary>True if the pipeline object has the values to set, so that the command line may name another cluster for them.</summary>
     private protected virtual bool CopiesInput => false;
 
+    private protected override bool SkipsRecord => MyInvocation.ExpectingInput && CsvRow.IsBlank(CmdletInput.Piped(this));
+
     private protected CmdletInput Input { get; private set; } = null!;
 
     /// <summary>Does the work for one record.</summary>
@@ -94,6 +96,14 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     protected override void PrepareProcess()
     {
         Input = new(this, _given);
+        CsvRow.VerifyHeadings(Input.Record);
+
+        // After an error of a validation attribute, PowerShell would continue with the other rows.
+        if (Cluster is [] || Cluster?.Contains("") == true)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "the value of Cluster is empty") { Remedy = "name the cluster" };
+        }
+
         Input.ResolveNames(IsQuery || MyInvocation.MyCommand is CmdletInfo { Verb: "Wait" }, AcceptsWholeCluster);
         _recordIsCluster = Input.IsPiped(nameof(ConfigFile)) && Input.IsPiped("Name");
         var isCopied = CopiesInput && _given.Intersect(CmdletInput.ClusterParameters).Any();

@@ -90,7 +90,7 @@ internal sealed class CmdletInput
         var names => names.Select(NameFromObjectAttribute.Unnamed).OfType<PSObject>().FirstOrDefault(),
     };
 
-    private static PSObject? Piped(PSCmdlet cmdlet) => PipelineObject is not null
+    public static PSObject? Piped(PSCmdlet cmdlet) => PipelineObject is not null
         ? PipelineObject.GetValue(cmdlet) as PSObject
         : throw new PgClusterException(Reason.NotSupportedHere, "the cluster of pipeline input is unknown in this version of PowerShell")
         {

@@ -7,7 +7,7 @@ namespace PgCluster.Cmdlets;
 internal sealed class NodeRow(PSObject row)
 {
     /// <summary>The columns that are neither an option nor any other property of a node.</summary>
-    public IEnumerable<string> UnknownColumns => row.Properties.Select(column => column.Name.Trim()).Except(
+    public IEnumerable<string> UnknownColumns => row.Properties.Select(column => column.Name).Except(
         PSObject.AsPSObject(new ClusterNode { Cluster = "", Name = "", Host = "", Port = 0 }).Properties.Select(p => p.Name).Append("Tag"),
         StringComparer.OrdinalIgnoreCase);
 
@@ -18,8 +18,7 @@ internal sealed class NodeRow(PSObject row)
         CloneFrom = Flag("CloneFrom"), NoLoadBalance = Flag("NoLoadBalance"), Tags = List("Tag") ?? List("Tags"),
     };
 
-    private string? Text(string column) => row.Properties.Where(p => p.Name.Trim().Equals(column, StringComparison.OrdinalIgnoreCase))
-        .Select(p => OptionTable.Text(p.Value).Trim()).FirstOrDefault(text => text.Length > 0);
+    private string? Text(string column) => OptionTable.Text(row.Properties[column]?.Value).Trim() is [_, ..] text ? text : null;
 
     private string[]? List(string column) => Text(column)?.Split(',', StringSplitOptions.TrimEntries);
 

@@ -25,7 +25,13 @@ internal sealed record SettingAssignment(string Name, string Value, bool IsNumbe
         {
             throw Invalid(
                 $"the input has no Name and Value; its columns are '{string.Join("', '", row.Properties.Select(p => p.Name))}'",
-                "correct the row, the header or the -Delimiter of Import-Csv");
+                "correct the row or the headings");
+        }
+
+        var known = typeof(ClusterSetting).GetProperties().Select(property => property.Name).Concat([nameof(Node), "Setting"]);
+        if (CsvRow.Cells(row).Select(one => one.Name).Except(known, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } unknown)
+        {
+            throw Invalid($"the input has the unknown column '{unknown}'", "rename it to Node or Cluster, or omit it with Select-Object");
         }
 
         return value is null && row.Properties["Source"] is null && string.IsNullOrWhiteSpace($"{cell}")
