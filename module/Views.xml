@@ -186,7 +186,7 @@
     <Table Type="RolePlan" Name="RolePlanTable" Wrap="true" Columns="IsComplete, Changes, Warnings" />
     <List Type="RolePlan" Name="RolePlanList" Columns="Primary, HandsOver, IsComplete, Changes, Members, Warnings" />
     <Table Type="RoleChange" Columns="Step:0, Node, Change, Why" />
-    <Table Type="RoleVerdict" Columns="Node, After, IsPrimary, IsOnline, Domain, Weight:0, Why" />
+    <Table Type="RoleVerdict" Columns="Node, Role, Online, Domain, Weight:0, Why" />
     <Table Type="RoleMember" Columns="Name, Role, IsPrimary, IsOnline, FailureDomain, Weight:0" />
     <Table Type="DurabilityVerdict" GroupBy="Cluster" Wrap="true" Columns="Lost, Survives, Primary, R:0, W:0, N:0, Votes, Evidence" />
     <Table Type="QuorumStatus" Columns="Cluster, HasQuorum, Needed:0, Present, Missing, Rule" />

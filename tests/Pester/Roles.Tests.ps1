@@ -153,7 +153,7 @@ Describe 'Get-PgRolePlan, on paper' {
             $text = $lost | ConvertFrom-Json | Get-PgRolePlan | Out-String -Width 200
             $text | Should -Match '3 in role Voter and 3 in role StandBy, Strict: 2 changes'
             $text | Should -Match '(?m)^\s*1 pg04\s+StandBy -> Voter\s+.*only 2 of 3 requested'
-            $text | Should -Match '(?m)^pg05\s+StandBy\s+False\s+True\s+0\s+stays a StandBy; not a synchronous candidate'
+            $text | Should -Match '(?m)^pg05\s+StandBy\s+True\s+0\s+stays a StandBy; not a synchronous candidate'
             $text = $three | Get-PgRolePlan -Handover pg01 | Out-String -Width 200
             $text | Should -Match 'Drain of pg01, Strict: 1 change\r?\n'
             $text | Should -Match 'Warning: pg01 stays a synchronous candidate'
