@@ -177,6 +177,12 @@ Describe 'The target of a cmdlet' {
         { $Csv -split '/' | ConvertFrom-Csv | Set-PgClusterSetting -ErrorAction Continue } | Should -Throw "*$Cause*"
     }
 
+    It 'is not the default cluster when -ConfigFile or -Cluster is empty' {
+        foreach ($empty in @{ ConfigFile = $null }, @{ ConfigFile = '' }, @{ Cluster = '' }, @{ Cluster = @() }) {
+            { Get-PgClusterNode @empty } | Should -Throw '*is empty'
+        }
+    }
+
     It 'is not selected by the blank rows of a spreadsheet' {
         "$('Cluster,Name,Weight', 'a,pg01,1', ',,' | ConvertFrom-Csv | Get-PgClusterNode)" | Should -Be a/pg01
     }

@@ -39,7 +39,6 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// The configuration file of the cluster. The cluster is opened for this command only. <c>-Connection</c> takes precedence.
     /// </summary>
     [Parameter(ValueFromPipelineByPropertyName = true)]
-    [ValidateNotNullOrEmpty]
     public string? ConfigFile { get; set; }
 
     internal override ClusterOrigin? OutputOrigin => _session?.Origin;
@@ -97,13 +96,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     {
         Input = new(this, _given);
         CsvRow.VerifyHeadings(Input.Record);
-
-        // After an error of a validation attribute, PowerShell would continue with the other rows.
-        if (Cluster is [] || Cluster?.Contains("") == true)
-        {
-            throw new PgClusterException(Reason.InvalidArgument, "the value of Cluster is empty") { Remedy = "name the cluster" };
-        }
-
+        RefuseEmptyCluster();
         Input.ResolveNames(IsQuery || MyInvocation.MyCommand is CmdletInfo { Verb: "Wait" }, AcceptsWholeCluster);
         _recordIsCluster = Input.IsPiped(nameof(ConfigFile)) && Input.IsPiped("Name");
         var isCopied = CopiesInput && _given.Intersect(CmdletInput.ClusterParameters).Any();
@@ -112,7 +105,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         {
             Connection = Connection,
             ConnectionIsNull = Connection is null && MyInvocation.BoundParameters.ContainsKey(nameof(Connection)),
-            File = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile),
+            File = string.IsNullOrEmpty(ConfigFile) ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile),
             Name = _names.FirstOrDefault(),
             Inputs = isCopied ? [] : Input.Origins,
             IsQuery = IsQuery,
@@ -195,6 +188,20 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         var noted = PSObject.AsPSObject(row);
         noted.Properties.Add(new PSNoteProperty(name, value));
         return noted;
+    }
+
+    /// <summary>A validation attribute would let the other rows run, and would refuse the objects of a cluster without a file.</summary>
+    private void RefuseEmptyCluster()
+    {
+        var lacksFile = MyInvocation.BoundParameters.ContainsKey(nameof(ConfigFile)) && string.IsNullOrEmpty(ConfigFile)
+            && !(Input.IsPiped(nameof(ConfigFile)) && ObjectOrigins.Of(Input.Record) is not null);
+        if (lacksFile || Cluster is [] || Cluster?.Contains("") == true)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"-{(lacksFile ? nameof(ConfigFile) : nameof(Cluster))} is empty")
+            {
+                Remedy = "specify the cluster",
+            };
+        }
     }
 
     /// <param name="session">Null to open the session when it is first used.</param>
