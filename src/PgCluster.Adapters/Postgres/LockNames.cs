@@ -26,7 +26,7 @@ internal sealed class LockNames(ServerInstance server)
             foreach (var waiter in waiters.DistinctBy(session => session.Lock))
             {
                 var name = await sql.ScalarAsync($"SELECT '{OidOf(waiter)}'::regclass::text", Timeout, limit.Token);
-                named[(waiter.Database, waiter.Lock)] = $"{waiter.Lock![..waiter.Lock.LastIndexOf(' ')]} {name}";
+                named[(waiter.Database, waiter.Lock)] = $"{waiter.Lock![..waiter.Lock!.LastIndexOf(' ')]} {name}";
             }
         }
     }
