@@ -147,7 +147,7 @@
     </Table>
     <Table Type="NodeSuspension" GroupBy="Cluster" Columns="Name, Owner, Why, Until, SessionsLeft:0" />
     <Table Type="NodeMaintenance" GroupBy="Cluster" Wrap="true"
-      Columns="Name/10, Succeeded/9, NewPrimary/10, Seconds/7:0.0, PausedSeconds/13:0.000, Clients" />
+      Columns="Name/10, Succeeded/9, NewPrimary/10, Seconds/7:0.0, PausedSeconds/13:0.000, ClientEffect" />
     <Table Type="ClientSession" Columns="Node, Pid:0, User, Database, Application, State" />
     <Table Type="RepairPlan" GroupBy="Cluster" Wrap="true" Columns="Name, Method, Upstream, DiscardedBytes:0, CopyBytes:0, Why" />
     <Table Type="ElectionOutlook" Wrap="true" Columns="Cluster, Leader, Winner, NoDataLoss, Details" />
