@@ -240,12 +240,14 @@ Describe 'The target of a cmdlet' {
         }
     }
 
-    It 'is not changed with any argument that is null' {
+    It 'is not changed with any argument that is null, or with an empty number' {
         $accepted = foreach ($cmdlet in $changers.Where{ $_.Parameters.ContainsKey('Cluster') }) {
             foreach ($parameter in $cmdlet.Parameters.Values.Where{ $_.Name -notin $CommonParameters + 'Parameter', 'Cluster', 'Credential' -and -not $_.SwitchParameter }) {
-                $arguments = Complete-Argument $cmdlet @{ $parameter.Name = $null }
-                $failure = Get-ErrorOf { & $cmdlet @arguments -Cluster unknown }
-                if ("$failure" -notmatch "['-]$($parameter.Name)\b") { "$cmdlet -$($parameter.Name): $failure" }
+                foreach ($missing in @($null) + @('').Where{ "$($parameter.ParameterType)" -match '\b(int|long|double)\b' }) {
+                    $arguments = Complete-Argument $cmdlet @{ $parameter.Name = $missing }
+                    $failure = Get-ErrorOf { & $cmdlet @arguments -Cluster unknown }
+                    if ("$failure" -notmatch "['-]$($parameter.Name)\b") { "$cmdlet -$($parameter.Name): $failure" }
+                }
             }
         }
 

@@ -31,6 +31,7 @@ Describe 'Invoke-PgQuery' -Tag Cluster {
 
         Set-Content "$TestDrive/a.sql" "SELECT 'café'" -Encoding latin1
         { Invoke-PgQuery -File "$TestDrive/a.sql" } | Should -Throw '*not UTF-8*'
+        { Invoke-PgQuery "SELECT 'a`nb';`n-- A comment.`nSELECT`n1/0" } | Should -Throw '*at line 4 failed*'
         { Invoke-PgQuery 'SELECT 1/0' } | Should -Throw "*$($playground.Name)/pg01*"
     }
 

@@ -1,5 +1,6 @@
 using System.Management.Automation;
 using PgCluster.Cmdlets;
+using PgCluster.Cmdlets.Sessions;
 using PgCluster.Engine.Configuration;
 using PgCluster.Hosts;
 
@@ -33,6 +34,7 @@ public sealed class AddPgClusterNodeCommand : HostCmdlet
 
     /// <summary>The port of the node's PostgreSQL.</summary>
     [Parameter(ParameterSetName = Prepared)]
+    [Number]
     public int Port { get; set; } = 5432;
 
     /// <summary>
@@ -73,6 +75,7 @@ public sealed class AddPgClusterNodeCommand : HostCmdlet
     /// The priority of the node among otherwise equal candidates. The highest weight is preferred. Negative values are allowed.
     /// </summary>
     [Parameter]
+    [Number]
     public int Weight { get; set; }
 
     /// <summary>Prevents the node from being promoted.</summary>

@@ -1,6 +1,7 @@
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
+using PgCluster.Cmdlets.Sessions;
 
 namespace PgCluster.Commands;
 
@@ -74,6 +75,7 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     /// </summary>
     [Parameter]
     [ValidateRange(0, 1000)]
+    [Number]
     public int Writers { get; set; }
 
     /// <summary>

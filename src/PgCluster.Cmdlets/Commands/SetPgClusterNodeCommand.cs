@@ -1,6 +1,7 @@
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
+using PgCluster.Cmdlets.Sessions;
 
 namespace PgCluster.Commands;
 
@@ -25,7 +26,6 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
-
     /// <summary>The rack, zone or site of the node. An empty string removes the value.</summary>
     [Parameter]
     [ValidateNotNull]
@@ -33,6 +33,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
 
     /// <inheritdoc cref="AddPgClusterNodeCommand.Weight"/>
     [Parameter]
+    [Number]
     public int? Weight { get; set; }
 
     /// <summary><c>$true</c> prevents the node from being promoted, and <c>$false</c> allows it.</summary>
@@ -50,6 +51,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     /// </summary>
     [Parameter]
     [ValidateRange(0, int.MaxValue)]
+    [Number]
     public int? SyncPriority { get; set; }
 
     /// <summary>The nodes to stream from instead of the primary, in order of preference. <c>@()</c> ends the cascade.</summary>

@@ -7,6 +7,9 @@ namespace PgCluster.Adapters.Postgres;
 /// <param name="Keywords">The statement's unquoted words outside parentheses, in upper case.</param>
 internal sealed record SqlStatement(string Text, IReadOnlyList<object?> Values, string[] Keywords)
 {
+    /// <summary>The line of the script on which it begins; 0 for a statement that was added.</summary>
+    public int Line { get; init; }
+
     public bool OpensTransaction => Keywords is ["BEGIN" or "START", ..] || (EndsTransaction && Keywords is [.., "AND", "CHAIN"]);
 
     public bool EndsTransaction =>
@@ -42,7 +45,7 @@ internal static partial class SqlScript
     private static IEnumerable<SqlStatement> Split(string sql, IReadOnlyDictionary<string, object?> parameters)
     {
         var (text, used, words) = (new StringBuilder(), new List<string>(), new List<string>());
-        var (parentheses, blocks, isEmpty) = (0, 0, true);
+        var (parentheses, blocks, isEmpty, line, firstLine) = (0, 0, true, 1, 1);
         var hasNames = parameters.Keys.Any(IsNamedParameter);
         foreach (Match token in Token().Matches(sql))
         {
@@ -50,13 +53,14 @@ internal static partial class SqlScript
             {
                 if (!isEmpty)
                 {
-                    yield return new(text.ToString().Trim(), [.. used.Select(name => parameters[name])], [.. words]);
+                    yield return new(text.ToString().Trim(), [.. used.Select(name => parameters[name])], [.. words]) { Line = firstLine };
                 }
 
                 (text, used, words, isEmpty) = (new(), [], [], true);
                 continue;
             }
 
+            (firstLine, line) = (isEmpty ? line : firstLine, line + token.ValueSpan.Count('\n'));
             isEmpty &= token.Groups["space"].Success;
             parentheses += token.Value switch { "(" => 1, ")" => -1, _ => 0 };
             if (token.Groups["word"].Success && parentheses == 0)

@@ -13,7 +13,7 @@ internal static class UserQuery
     public static async Task RunAsync(NodeConfig node, ClusterConfig cluster, QueryRequest request, CancellationToken cancellationToken)
     {
         var statements = SqlScript.Parse(request.Sql, request.Parameters);
-        var (config, isLoggedIn) = (cluster.Postgres, false);
+        var (config, isLoggedIn, line) = (cluster.Postgres, false, 0);
         try
         {
             await using var source = new NpgsqlSlimDataSourceBuilder(SettingsFor(node, config, request).ConnectionString)
@@ -23,6 +23,8 @@ internal static class UserQuery
             connection.Notice += (_, e) => request.Notify($"{node.Name}: {e.Notice.MessageText}", e.Notice.InvariantSeverity == "WARNING");
             foreach (var statement in statements)
             {
+                line = statement.Line;
+
                 // Every type has a text form, including those that the driver cannot read.
                 await using var command = new NpgsqlCommand(statement.Text, connection) { AllResultTypesAreUnknown = true };
                 command.Parameters.AddRange(ParametersOf(statement));
@@ -41,7 +43,8 @@ internal static class UserQuery
                 ? $"$env:PGUSER = '{config.User}' and $env:PGPASSFILE = '{config.PasswordFile}'"
                 : "PGUSER and PGPASSFILE";
             var hint = !isLoggedIn && request.User is null && ServerProbe.IsRefusal(e) ? $"; pass -Credential, or set {login}" : "";
-            throw new PgClusterException(reason, $"the query failed on {cluster.Name}/{node.Name}: {DriverError.Describe(e)}{hint}", e)
+            var what = line > 1 ? $"the statement at line {line}" : "the query";
+            throw new PgClusterException(reason, $"{what} failed on {cluster.Name}/{node.Name}: {DriverError.Describe(e)}{hint}", e)
             {
                 Target = node.Name,
             };
