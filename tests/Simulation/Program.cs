@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
 using PgCluster.Tests.Simulation.Contracts;
 using PgCluster.Tests.Simulation.Faults;
 
@@ -11,6 +13,7 @@ internal static class Program
         Usage:
           run FIRST COUNT [FAILURES]   runs COUNT seeds from FIRST on, and stops after FAILURES have failed (default 1)
           trace SEED [SCENARIO]        runs one seed, or a scripted scenario with it, and prints the trace
+          digests FIRST COUNT          prints a digest of each seed's trace; a refactoring must not change them
           scenarios SEEDS [NAME...]    runs the scripted scenarios, or the named ones, with seeds 1 to SEEDS
           round-trips [FAILOVER]       counts the round trips of each kind of failover, or prints the trace of one
           contract NAME                runs a contract against the simulated servers
@@ -26,6 +29,9 @@ internal static class Program
                 return Run(first, count, 1);
             case ("run", [>= 0 and var first, > 0 and var count, > 0 and var failures]):
                 return Run(first, count, failures);
+            case ("digests", [>= 0 and var first, > 0 and var count]):
+                Enumerable.Range((int)first, (int)count).ToList().ForEach(seed => Console.WriteLine($"{seed} {DigestOf(seed)}"));
+                return 0;
             case ("trace", [>= 0 and var seed]):
                 return PrintTrace(seed) ? 0 : 1;
             case ("trace", [>= 0 and var seed, _]) when Find(args[2]) is { } regression:
@@ -48,6 +54,9 @@ internal static class Program
     }
 
     private static Regression? Find(string name) => Regression.All.FirstOrDefault(r => r.Fault.Name == name);
+
+    private static string DigestOf(long seed) =>
+        Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', RunResult.Of(seed, traces: true).Trace))), 0, 8);
 
     private static int Run(long first, long count, long mostFailures)
     {

@@ -64,7 +64,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         // A deadline without a running software watchdog is left over from before a reboot.
         if (!_file.Guard.IsRunning)
         {
-            (_file.Deadline, _file.FreezeDeadline) = (0, 0);
+            (_file.Deadline, _file.FreezeDeadline, _file.Note) = (0, 0, "");
         }
 
         AdoptLegacyGuard();
@@ -83,6 +83,8 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
     }
 
     public bool IsArmed => _file.Deadline > 0;
+
+    public string Note { get => _file.Note; set => _file.Note = value; }
 
     public bool CanFreeze => _file.HasCurrentGuard;
 

@@ -26,6 +26,8 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     private const int PostmasterPidAt = 544;
     private const int PostmasterStartTicksAt = 552;
     private const int IsSearchRequestedAt = 560;
+    private const int NoteLengthAt = 576;
+    private const int NoteAt = 584;
     private const int LongestDevice = 255;
 
     private readonly MemoryMappedFile _file;
@@ -102,6 +104,25 @@ internal sealed class SoftwareWatchdogFile : IDisposable
             _view.WriteArray(
                 WatchdogDeviceAt + 1, bytes, 0, bytes.Length <= LongestDevice ? bytes.Length : throw new PathTooLongException(value));
             _view.Write(WatchdogDeviceAt, (byte)bytes.Length);
+        }
+    }
+
+    /// <summary>The agent's note to its next process. One that is too long, or whose writer died, reads as empty.</summary>
+    internal string Note
+    {
+        get
+        {
+            var bytes = new byte[Math.Clamp(_view.ReadInt32(NoteLengthAt), 0, Size - NoteAt)];
+            _view.ReadArray(NoteAt, bytes, 0, bytes.Length);
+            return Encoding.UTF8.GetString(bytes);
+        }
+
+        set
+        {
+            var bytes = Encoding.UTF8.GetBytes(value) is { Length: <= Size - NoteAt } fitting ? fitting : [];
+            _view.Write(NoteLengthAt, 0);
+            _view.WriteArray(NoteAt, bytes, 0, bytes.Length);
+            _view.Write(NoteLengthAt, bytes.Length);
         }
     }
 

@@ -11,6 +11,8 @@ namespace PgCluster.Adapters.Postgres;
 internal sealed class BaseBackup(
     string dataDirectory, RewindWork rewind, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
 {
+    private static readonly string[] AccessFiles = ["pg_hba.conf", "pg_ident.conf"];
+
     private readonly BackupLocation _data = BackupLocation.OfData(dataDirectory);
     private List<BackupLocation> _places = [];
 
@@ -58,6 +60,7 @@ internal sealed class BaseBackup(
 
             if (own is not null)
             {
+                NodeFiles.Copy(_data.Copy, IsForeign() ? AccessFiles.Intersect(NodeFiles.Find(_data.Copy)) : [], own, owner);
                 NodeFiles.Restore(own, _data.Copy, owner);
             }
 
@@ -119,6 +122,13 @@ internal sealed class BaseBackup(
         NodeFiles.Copy(_data.Location, own, OwnFiles(_data), owner);
         return OwnFiles(_data);
     }
+
+    /// <summary>The access rules of another cluster must not apply to this one's data. Those of an earlier version are the node's.</summary>
+    private bool IsForeign() => ControlFile.IsIn(_data.Location) && SystemOf(_data.Location) != SystemOf(_data.Copy)
+        && PostgresBinaries.ReadMajor(_data.Location) == PostgresBinaries.ReadMajor(_data.Copy);
+
+    private static ulong? SystemOf(string directory) =>
+        ControlFile.TryParse(File.ReadAllBytes(Path.Combine(directory, "global", "pg_control")))?.SystemIdentifier;
 
     private string NameForOld()
     {

@@ -41,14 +41,14 @@ internal sealed class RejoinInspection(
 
     private async Task<RejoinNode> InspectNodeAsync(CancellationToken cancellationToken)
     {
-        if (!ControlFile.IsIn(server.Options.DataDirectory))
+        var status = await probe.ReadAsync(cancellationToken);
+        if (status.HasLostData)
         {
-            return new RejoinNode { HasData = false };
+            return new RejoinNode { HasData = false, IsDamaged = status.Data == DataDirectoryState.Other };
         }
 
         var control = await ControlData.ReadAsync(
             server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
-        var status = await probe.ReadAsync(cancellationToken);
         var node = new RejoinNode
         {
             SystemIdentifier = control.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),

@@ -19,7 +19,7 @@ internal sealed class ServerStatusReader(
     private readonly ProgramWatch _program = new(server.Time);
     private readonly LoginProbe _login = new(server);
     private readonly DurabilityProbe _durability = new();
-    private volatile bool _hasResponded;
+    private volatile int _respondedPid;
 
     internal async Task<PostgresStatus> ReadAsync(CancellationToken cancellationToken)
     {
@@ -45,7 +45,7 @@ internal sealed class ServerStatusReader(
 
         // The software watchdog may have frozen the server while no agent was running. It continues only after this agent has reacquired
         // the leader lease, so a wait for the connection would only delay the clients and could cause a failover.
-        if (!_hasResponded && ProcessStat.Read(postmaster.Pid) is { State: 'T' })
+        if (_respondedPid == 0 && ProcessStat.Read(postmaster.Pid) is { State: 'T' })
         {
             return await ProbeSilentAsync(postmaster, new TimeoutException("the process is frozen"), cancellationToken);
         }
@@ -53,7 +53,7 @@ internal sealed class ServerStatusReader(
         try
         {
             var json = await db.ScalarAsync(ProbeQuery.Sql, cancellationToken);
-            _hasResponded = true;
+            _respondedPid = postmaster.Pid;
             var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid), json!, cancellationToken);
             if (status.PendingSettings.Count > 0)
             {
@@ -206,12 +206,19 @@ internal sealed class ServerStatusReader(
 
     private async Task<PostgresStatus> ProbeSilentAsync(ProcessIdentity postmaster, Exception cause, CancellationToken cancellationToken)
     {
+        var down = await ProbeDownAsync(cancellationToken);
+        if (down.HasLostData)
+        {
+            var fault = new LoginFault($"its data directory {server.Options.DataDirectory} was deleted or damaged", AffectsAll: true);
+            down = down with { PostmasterPid = postmaster.Pid, LoginFault = fault };
+            return down with { Evidence = down.SessionFault! };
+        }
+
         var file = PostmasterFile.Read(server.Options.DataDirectory);
 
-        // 57P03: it said itself that it is starting up or shutting down. Before it listens, only its own file says so.
+        // Before a server listens, only postmaster.pid shows that it is starting. One that has responded has merely lost that file.
         var isStarting = cause is PostgresException { SqlState: PostgresErrorCodes.CannotConnectNow }
-            || file is null || file.Pid != postmaster.Pid || file.Status != "ready";
-        var down = await ProbeDownAsync(cancellationToken);
+            || (file is null ? _respondedPid != postmaster.Pid : file.Pid != postmaster.Pid || file.Status != "ready");
         return down with
         {
             State = isStarting ? NodeState.Starting : NodeState.Unknown,

@@ -75,7 +75,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         await _node.MarkDeposedAsync();
 
         // This node keeps the lease until the target acquires it, so that no other node is elected in between.
-        if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken))
+        if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, shutdown.CheckpointLsn, cancellationToken))
         {
             throw new PgClusterException(Reason.LockLost, $"{Name} no longer holds the leader lease") { Target = Name };
         }
@@ -240,7 +240,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 return;
             }
 
-            if (_node.Status.State is NodeState.Stopped or NodeState.Crashed)
+            if (_node.Status.IsDown)
             {
                 throw new PgClusterException(
                     Reason.PostgresUnavailable,
@@ -264,12 +264,12 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using (await _node.Jobs.EnterIdleAsync(cancellationToken))
         {
             await VerifyLockAsync(operation, cancellationToken);
-            _node.ThrowIfRollbackNode();
+            _node.Standing.ThrowIfReserved();
 
             // Data of another cluster may be replaced only by a base backup that an operator has explicitly requested.
             if (order.Request != RepairMethod.Clone)
             {
-                _node.ThrowIfUnmanaged(_node.Status);
+                _node.Standing.ThrowIfUnmanaged(_node.Status);
             }
 
             job = await _rejoin.BeginAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken), order, cancellationToken);
@@ -326,7 +326,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.EnterAsync(cancellationToken);
         var isIdle = _node.Jobs.Current is null && _node.Intent.StoppedFor is null;
         var status = await _node.Server.ProbeAsync(cancellationToken);
-        _node.ThrowIfUnmanaged(_node.Restore?.Replaces(status) == true || _node.Upgrade?.Replaces(status) == true ? null : status);
+        _node.Standing.ThrowIfUnmanaged(_node.Lineage.Judge(status) == Ancestry.Replaced ? null : status);
         if (isIdle && status.PostmasterPid == 0)
         {
             _node.Intend(i => i.Stop());
@@ -428,7 +428,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         if (action == NodeAction.Start)
         {
             // Keep or reacquire the lease, and withdraw the yield, so that the operation's target can no longer acquire it.
-            if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, cancellationToken))
+            if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, null, cancellationToken))
                 && !await _leader.LeadAsync(status, cancellationToken))
             {
                 throw new PgClusterException(
@@ -496,6 +496,6 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     private protected override async Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         await VerifyLockAsync(operation, cancellationToken);
-        _node.ThrowIfUnmanaged(_node.Status);
+        _node.Standing.ThrowIfUnmanaged(_node.Status);
     }
 }

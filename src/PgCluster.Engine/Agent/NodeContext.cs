@@ -16,10 +16,6 @@ namespace PgCluster.Engine.Agent;
 /// </summary>
 internal sealed class NodeContext : AgentContext
 {
-    private const string Restoring = "is being restored (recovery.signal), so the agent does not manage it until recovery ends";
-    private const string RollbackNodeRemedy = "run Complete-PgClusterUpgrade when a rollback is no longer needed";
-    private const string Replaced = "has data from before the restore of the cluster, which the agent will replace";
-
     private readonly HealthWatch _consensus;
     private readonly ClusterMembership _membership;
     private readonly IDataDirectory _directory;
@@ -40,7 +36,8 @@ internal sealed class NodeContext : AgentContext
         (_membership, _consensus, _directory, Peers) = (membership, consensus, directory, peers);
         _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time) { OnRejected = Wake };
         Records = new RecordAge(store, Config.Leader.Ttl, Time);
-        Promises = new FailsafePromises(Config, time);
+        Notes = new LeadershipNotes(guard);
+        Promises = new FailsafePromises(Config, Notes, time);
         FilePolicy = ClusterPolicy.Of(Config);
         Others = [.. Config.Nodes.Select(n => n.Name).Where(name => name != self.Name)];
         _servedAt = time.GetTimestamp();
@@ -62,6 +59,8 @@ internal sealed class NodeContext : AgentContext
     public WatchdogStarter Guard { get; }
 
     public LeaderLease Lease { get; }
+
+    public LeadershipNotes Notes { get; }
 
     public FailsafePromises Promises { get; }
 
@@ -104,7 +103,12 @@ internal sealed class NodeContext : AgentContext
     public bool? FoundRunning { get; private set; }
 
     /// <summary>The cluster's identity, as last read; null if none is recorded.</summary>
-    public ClusterRecord? Cluster { get; private set; }
+    public ClusterRecord? Cluster => Lineage.Cluster;
+
+    /// <summary>As of the last round, with the identity that the agent remembers.</summary>
+    public Lineage Lineage { get; private set; } = new(null, false);
+
+    public ServerStanding Standing => new(Self, Lineage, WaitsFor);
 
     /// <summary>
     /// Why the agent does not manage its server until the cluster is initialized; null if it does, or before the first round.
@@ -167,7 +171,8 @@ internal sealed class NodeContext : AgentContext
         LeaderlessSince = (Upgrade?.Hold ?? state.Upgrade?.Hold) is null && Upgrade?.Phase == state.Upgrade?.Phase ? LeaderlessSince : 0;
         Upgrade = state.Upgrade;
 
-        (Cluster, Restore, WaitsFor, IsReleased) = (identity, state.Restore, waitsFor, IsReleased && state.IsReleased);
+        Lineage = Lineage.Of(state, Records.IsOutdated) with { Cluster = identity };
+        (Restore, WaitsFor, IsReleased) = (state.Restore, waitsFor, IsReleased && state.IsReleased);
         ApplyPolicy(state.Policy);
     }
 
@@ -182,7 +187,7 @@ internal sealed class NodeContext : AgentContext
     public void ObserveServer(PostgresStatus status, bool hasJob)
     {
         FoundRunning ??= status.PostmasterPid != 0;
-        Rejoin.Observe(status, hasJob);
+        Rejoin.Observe(status, hasJob, LastLeaderReport?.Postgres);
     }
 
     public void NoteLeaseReleased() => LeaderlessSince = Time.GetTimestamp();
@@ -196,11 +201,21 @@ internal sealed class NodeContext : AgentContext
 
     public Task<ClusterState> ReadStateAsync(CancellationToken cancellationToken) => ReadStateAsync([], cancellationToken);
 
-    /// <summary>Reads etcd. If <see cref="Records"/> finds that it has reverted, the policy is the one that the agent remembers.</summary>
+    /// <summary>Reads etcd. If it has reverted, the policy and the identity are those that the agent remembers.</summary>
     public async Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken)
     {
-        var state = await Records.ReadAsync(() => ClusterState.ReadAsync(Store, Config, moreKeys, cancellationToken));
+        // Taken before the read, because a read that was overtaken by a change of the identity is not a reverted one.
+        var known = Cluster;
+        var state = (await Records.ReadAsync(() => ClusterState.ReadAsync(Store, Config, moreKeys, cancellationToken))).WithIdentity(known);
         return Records.IsOutdated ? state.WithPolicy(Policy) : state;
+    }
+
+    public async Task<bool> StoreAnswersAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(timeout, Time, cancellationToken);
+        Task read = Store.GetAsync(StoreKeys.Leader, limit.Token);
+        await read.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return read.IsCompletedSuccessfully;
     }
 
     public async Task<(PostgresStatus Server, ClusterState State)> ProbeAndReadAsync(CancellationToken cancellationToken)
@@ -279,7 +294,7 @@ internal sealed class NodeContext : AgentContext
 
     public override void LogUnexpectedError(Exception error) => NodeLog.Defect(Logger, error);
 
-    public override NodeReport Describe(PostgresStatus status) => base.Describe(WithIncarnation(Judge(status))) with
+    public override NodeReport Describe(PostgresStatus status) => base.Describe(Standing.Describe(status, Rejoin.LastFailure)) with
     {
         FoundRunning = FoundRunning == true,
         IsReleased = IsReleased ? true : null,
@@ -288,7 +303,7 @@ internal sealed class NodeContext : AgentContext
         CannotLead = Guard.Obstacle ?? _writes.Fault ?? status.SessionFault,
         ServingFaults = Serving.Faults,
         LastFailure = Rejoin.LastFailure,
-        FailureRemedy = Upgrade?.KeepsOldVersionOn(Self.Name) == true ? RollbackNodeRemedy : Rejoin.Remedy,
+        FailureRemedy = Standing.Reservation?.Remedy ?? Rejoin.Remedy,
         ReplaySeconds = _replay.SecondsLeft(status),
         IsPromised = Promises.IsPromised ? true : null,
         LeaderPosition = Promises.LeaderPosition,
@@ -313,63 +328,18 @@ internal sealed class NodeContext : AgentContext
         return _membership.IsCurrent(members);
     }
 
-    /// <summary>
-    /// Throws if the agent must not change the server: it belongs to another cluster, is being restored, or is not adopted yet.
-    /// </summary>
-    /// <exception cref="PgClusterException">
-    /// <see cref="Reason.ForeignServer"/>, <see cref="Reason.NotInitialized"/>, <see cref="Reason.PlanStale"/>.
-    /// </exception>
-    public void ThrowIfUnmanaged(PostgresStatus? status)
-    {
-        ThrowIfRollbackNode();
-        if (Cluster is { } cluster && cluster.IsForeign(status?.SystemIdentifier))
-        {
-            throw new PgClusterException(Reason.ForeignServer, Foreign(cluster, status!)) { Target = Self.Name };
-        }
-
-        if (status is { Restoring: true })
-        {
-            throw new PgClusterException(Reason.PlanStale, $"{Self.Name} {Restoring}") { Target = Self.Name };
-        }
-
-        ThrowIfReplaced(Restore, status);
-        if (WaitsFor is { } why)
-        {
-            throw new PgClusterException(
-                Reason.NotInitialized, $"{Self.Name} is waiting for the cluster to be initialized: {why}") { Target = Self.Name };
-        }
-    }
-
-    /// <exception cref="PgClusterException"><see cref="Reason.NodeNeeded"/>.</exception>
-    public void ThrowIfRollbackNode()
-    {
-        if (Upgrade?.KeepsOldVersionOn(Self.Name) == true)
-        {
-            throw new PgClusterException(Reason.NodeNeeded, $"{Self.Name} {OtherVersion(Upgrade)}")
-            { Target = Self.Name, Remedy = RollbackNodeRemedy };
-        }
-    }
-
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: the server has data from before the restore.</exception>
-    public void ThrowIfReplaced(RestoreRecord? restore, PostgresStatus? status)
-    {
-        if (status is not null && restore?.Replaces(status) == true)
-        {
-            throw new PgClusterException(Reason.PlanStale, $"{Self.Name} {Replaced}") { Target = Self.Name };
-        }
-    }
-
     /// <summary>The state that is passed on when the agent is reloaded or handed off.</summary>
     public NodeMemory Memory => Work.Recovery.AddTo(Promises.AddTo(Records.AddTo(
         new(Intent.Starting, Intent.StoppedByAgent, FoundRunning, Cluster, LeaderlessSince, Rejoin.StrandedSince) { Policy = Policy })));
 
     public void ContinueFrom(NodeMemory? memory)
     {
+        Notes.Load(isRestart: memory is null);
         Promises.ContinueFrom(memory);
         if (memory is not null)
         {
-            (_intent, FoundRunning, Cluster, LeaderlessSince) =
-                (Intent.Inherit(memory), memory.FoundRunning, memory.Cluster, memory.LeaderlessSince);
+            (_intent, FoundRunning, Lineage, LeaderlessSince) =
+                (Intent.Inherit(memory), memory.FoundRunning, Lineage with { Cluster = memory.Cluster }, memory.LeaderlessSince);
             Rejoin.ContinueFrom(memory);
             Records.ContinueFrom(memory);
             Work.Recovery.ContinueFrom(memory);
@@ -395,42 +365,6 @@ internal sealed class NodeContext : AgentContext
             : _servedAt;
         return status;
     }
-
-    private PostgresStatus WithIncarnation(PostgresStatus status) => status with
-    {
-        Incarnation = Restore?.Replaces(status) == true || Upgrade?.Replaces(status) == true ? Cluster?.Incarnation - 1
-            : status.SystemIdentifier == Cluster?.SystemIdentifier ? Cluster?.Incarnation
-            : null,
-    };
-
-    private PostgresStatus Judge(PostgresStatus status) =>
-        Upgrade?.Replaces(status) == true ? status with
-        {
-            // Its position cannot be compared with the cluster's.
-            Timeline = 0, Lsn = null, State = status.PostmasterPid == 0 ? NodeState.Stopped : NodeState.Foreign,
-            Evidence = $"the server {OtherVersion(Upgrade)}{(Rejoin.LastFailure is { } cause ? $"; last error: {cause}" : "")}",
-        }
-        : Restore?.Replaces(status) == true ? status with
-            {
-                Evidence = $"the server {Replaced}; {status.Evidence}{(Rejoin.LastFailure is { } error ? $"; last error: {error}" : "")}",
-            }
-        : Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier)
-            ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
-        : WaitsFor is { } why ? status with { Evidence = $"waiting for the cluster to be initialized: {why}; {status.Evidence}" }
-        : Upgrade is { Hold: not null } && status.State != NodeState.Running
-            ? status with { Evidence = $"a major upgrade is in progress; {status.Evidence}" }
-        : status.Restoring ? status with { Evidence = $"the server {Restoring}; {status.Evidence}" }
-        : status.State != NodeState.Running && Rejoin.LastFailure is { } failure
-            ? status with { Evidence = $"{status.Evidence}; last error: {failure}" }
-        : status;
-
-    private string OtherVersion(UpgradeRecord upgrade) => upgrade.KeepsOldVersionOn(Self.Name)
-        ? $"keeps PostgreSQL {upgrade.From} for a rollback of the major upgrade"
-        : $"has data from before the cluster changed to PostgreSQL {Cluster?.MajorVersion}, which the agent will replace";
-
-    private string Foreign(ClusterRecord cluster, PostgresStatus status) =>
-        $"the data directory {Self.DataDirectory} on {Self.Name} belongs to another cluster: "
-        + $"its system identifier is {status.SystemIdentifier}, but cluster {cluster.Name} has {cluster.SystemIdentifier}";
 
     /// <summary>The first line of a message. If that line only introduces a program's output, the last line is appended.</summary>
     public static string InOneLine(string message)

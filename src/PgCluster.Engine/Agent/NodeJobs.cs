@@ -42,8 +42,14 @@ internal sealed class NodeJobs(LongWork owner)
         _lastId = Math.Max(_lastId + 1, now.ToUnixTimeSeconds());
         var info = new NodeJob { Id = _lastId.ToString(CultureInfo.InvariantCulture), Kind = kind, StartedAt = now, Upstream = upstream };
         var job = _current = new RunningJob(info) { AdmitsCommands = admitsCommands };
-        _ = RunAsync(job, work, cancellationToken);
+        _ = job.RunAsync(WorkAsync, error => Conclude(job, error));
         return job;
+
+        async Task WorkAsync(CancellationToken cancelled)
+        {
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancelled, cancellationToken);
+            await work(job, either.Token);
+        }
     }
 
     /// <summary>
@@ -126,43 +132,29 @@ internal sealed class NodeJobs(LongWork owner)
             Target = Node.Self.Name,
         };
 
-    private async Task RunAsync(RunningJob job, Func<RunningJob, CancellationToken, Task> work, CancellationToken cancellationToken)
+    private Exception? Conclude(RunningJob job, Exception? error)
     {
-        Exception? error = null;
-        try
+        if (error is PgClusterException failure)
         {
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(job.Token, cancellationToken);
-            await work(job, either.Token);
+            Node.Failed(failure);
         }
-        catch (OperationCanceledException e)
+        else if (error is not (null or OperationCanceledException))
         {
-            var name = Node.Self.Name;
-            error = job.Cancellation is not { } cause ? e : new PgClusterException(
-                cause.ByOperator ? Reason.Cancelled : Reason.PlanStale, $"the {job.Info} on {name} was cancelled: {cause.Why}", e)
-            {
-                Target = name,
-            };
-        }
-        catch (PgClusterException e)
-        {
-            Node.Failed(e);
-            error = e;
-        }
-#pragma warning disable CA1031 // Any error must end the job, or the node would stay busy forever.
-        catch (Exception e)
-#pragma warning restore CA1031
-        {
-            Node.LogUnexpectedError(e);
-            error = e;
+            Node.LogUnexpectedError(error);
         }
 
         _current = null;
-        job.End(error);
 
         // After a failure, wait for the next regular round. A job that fails immediately would otherwise make the loop spin.
         if (error is null || job.Cancellation is not null)
         {
             Node.Wake();
         }
+
+        return error is not OperationCanceledException || job.Cancellation is not { } cause ? error : new PgClusterException(
+            cause.ByOperator ? Reason.Cancelled : Reason.PlanStale, $"the {job.Info} on {Node.Self.Name} was cancelled: {cause.Why}", error)
+        {
+            Target = Node.Self.Name,
+        };
     }
 }

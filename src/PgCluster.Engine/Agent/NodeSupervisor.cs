@@ -21,6 +21,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private readonly NodeContext _node;
     private readonly StandbyLease _standbyLease;
     private readonly LeaseGrant _grant;
+    private readonly TermContinuation _continuation;
     private readonly LeaseRevocation _revocation;
     private readonly AutomaticFailover _failover;
     private readonly SituationTracker _situation;
@@ -62,7 +63,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         var promotion = new NodePromotion(_node, acquisition, leader, election, stepDown, synchronous);
         _node.Lease.RequestConfirmation = failsafe.RequestAsync;
         _standbyLease = new StandbyLease(_node, leader, guard, logger);
-        _grant = new LeaseGrant(config.Leader.Ttl, time);
+        _grant = new LeaseGrant(config.Leader.Ttl, _node.Notes, time);
+        _continuation = new TermContinuation(_node, failsafe, _standbyLease, guard);
         _revocation = new LeaseRevocation(_node, _grant, logger);
         _failover = new AutomaticFailover(_node, stepDown, start, recovery, election, promotion);
         _situation = new SituationTracker(_node, fitness, _standbyLease, _failover);
@@ -116,7 +118,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     public void ContinueFrom(NodeMemory? memory)
     {
         _node.ContinueFrom(memory);
-        _grant.MakeIrrevocable(memory?.Grant);
+        _grant.MakeIrrevocable(memory?.Grant ?? _node.Notes.Current.Grant);
     }
 
     /// <summary>Runs until cancelled. The server is left as it is.</summary>
@@ -129,26 +131,25 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 Watch(StoreKeys.Leader, seen => _leaderWatch.OnLeaderKey(seen, token)),
                 Watch(_node.Keys.Primary, _leaderWatch.OnPrimaryKey),
                 Watch(StoreKeys.Cluster, _ => _node.Wake()),
-                Watch(StoreKeys.Upgrade, _ => _node.Wake()),
                 Watch(StoreKeys.Members, _ => _situation.MembersChanged(), isPrefix: true),
                 Watch(StoreKeys.Roles, _roleWatch.Apply),
 
                 // Record heartbeats as they arrive. A round would see them late.
                 Watch(StoreKeys.LeaderHeartbeat, seen => OnHeartbeat(seen.After?.ModRevision ?? 0)),
                 ("standby lease", _standbyLease.RunAsync), ("lease revocation", _revocation.RunAsync),
-                ("backend crashes", WatchBackendsAsync), ("settings", _settings.RunAsync), ("postmaster exit", WatchProcessAsync),
+                ("backend crashes", WatchBackendsAsync), ("postmaster exit", WatchProcessAsync),
                 ("pooler connections", _node.Contacts.RunAsync), ("roles", _roles.RunAsync),
-                ("major upgrade", new UpgradeLoop(_node).RunAsync),
                 ("application trial", stop => _node.Serving.RunAsync(_node, () => _situation.State?.Leader?.Node, stop)),
                 ("WAL archive", stop => new ArchiveLoop(_node).RunAsync(stop)),
-                ("backups", stop => new BackupLoop(_node, _node.Work.Recovery).RunAsync(stop)),
+                Watch(StoreKeys.Upgrade, _ => _node.Wake()), ("major upgrade", new UpgradeLoop(_node).RunAsync),
+                ("backups", stop => new BackupLoop(_node, _node.Work.Recovery).RunAsync(stop)), ("settings", _settings.RunAsync),
             ],
             token);
 
         // Assigned before the first round, because rounds can complete synchronously while another thread disposes the agent.
         var rounds = new TaskCompletionSource<Task>();
         _rounds = rounds.Task.Unwrap();
-        rounds.SetResult(RunRoundsAsync(token));
+        rounds.SetResult(ContinueAndRunRoundsAsync(token));
         await _rounds;
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -197,6 +198,12 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     }
 
     private protected override Task ReconcileAsync(CancellationToken cancellationToken) => _round.RunAsync(cancellationToken);
+
+    private async Task ContinueAndRunRoundsAsync(CancellationToken cancellationToken)
+    {
+        await _continuation.RunAsync(cancellationToken);
+        await RunRoundsAsync(cancellationToken);
+    }
 
     private void OnHeartbeat(long revision)
     {

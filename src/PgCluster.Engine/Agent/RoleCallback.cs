@@ -18,7 +18,7 @@ internal sealed partial class RoleCallback(Func<string, string, CancellationToke
     /// <param name="told">The role in the last call, and whether the server was running; null before the first call.</param>
     public static string? EventOf((NodeRole Role, bool Runs)? told, PostgresStatus server) => (server.State, told) switch
     {
-        (NodeState.Stopped or NodeState.Crashed, null or (_, true)) => "on_stop",
+        (_, null or (_, true)) when server.IsDown => "on_stop",
         (not (NodeState.Running or NodeState.NotStreaming), _) => null,
         (_, var (role, _)) when role != server.Role => "on_role_change",
         (_, (_, true)) => null,

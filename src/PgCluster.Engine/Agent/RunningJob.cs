@@ -8,12 +8,8 @@ namespace PgCluster.Engine.Agent;
 internal sealed record JobCancellation(string Why, bool ByOperator = false);
 
 /// <summary>A job of <see cref="NodeJobs"/>, as its work and its callers see it.</summary>
-#pragma warning disable CA1001 // Its token source has no timer, and may be cancelled at any moment.
-internal sealed class RunningJob(NodeJob info)
-#pragma warning restore CA1001
+internal sealed class RunningJob(NodeJob info) : BackgroundWork
 {
-    private readonly CancellationTokenSource _cancelled = new();
-    private readonly TaskCompletionSource<Exception?> _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile NodeJob _info = info;
     private JobCancellation? _cancellation;
 
@@ -23,22 +19,8 @@ internal sealed class RunningJob(NodeJob info)
     /// <summary>True for the start of a standby, which may replay for hours: commands do not wait for it.</summary>
     public bool AdmitsCommands { get; init; }
 
-    public CancellationToken Token => _cancelled.Token;
-
     /// <summary>The first request to cancel it; null when there was none.</summary>
     public JobCancellation? Cancellation => Volatile.Read(ref _cancellation);
-
-    /// <summary>Completes when the work has ended, with its error or null.</summary>
-    public Task<Exception?> Ended => _ended.Task;
-
-    /// <summary>Waits for the end of the work, and throws its error.</summary>
-    public async Task CompleteAsync()
-    {
-        if (await Ended is { } error)
-        {
-            System.Runtime.ExceptionServices.ExceptionDispatchInfo.Throw(error);
-        }
-    }
 
     public void Report(CopyProgress progress) => _info = _info with { BytesDone = progress.BytesDone, BytesTotal = progress.BytesTotal };
 
@@ -49,9 +31,7 @@ internal sealed class RunningJob(NodeJob info)
     internal bool Cancel(JobCancellation cancellation)
     {
         var isFirst = Interlocked.CompareExchange(ref _cancellation, cancellation, null) is null;
-        _cancelled.Cancel();
+        _ = CancelAsync();
         return isFirst;
     }
-
-    internal void End(Exception? error) => _ended.SetResult(error);
 }

@@ -46,7 +46,9 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         }
 
         var leader = TrackLeader(state);
-        var report = leader is null ? null : reading.LeaderReport;
+
+        // A reverted etcd may name a replaced leader whose server still runs. A standby would let it commit again.
+        var report = leader is null || node.Records.IsOutdated ? null : reading.LeaderReport;
         node.ObserveLeader(leader, report);
         node.Promises.Observe(state, leader);
         standbyLease.Observe(state);
@@ -77,7 +79,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             Locked = state.Lock is not null,
             Starting = node.Intent.Starting,
             StoppedByAgent = node.Intent.StoppedByAgent,
-            Stranded = IsStranded(status, state),
+            Stranded = node.Rejoin.NeedsInspection(status, leader?.Term, report?.Postgres, node.Config.Failover.FollowTimeout / 3),
             ElectionIsOverdue = node.ElectionIsOverdue,
             AwaitsUpgradeNode = reading.HasUpgradeAgent
                 && node.Time.GetElapsedTime(node.LeaderlessSince) < UpgradeRule.LeaderGracePeriod(node.Config),
@@ -88,14 +90,6 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             IsKeptStopped = state.SuspendedNodes.GetValueOrDefault(node.Self.Name)?.KeepsStopped == true || node.Work.Recovery.IsInPlace,
         };
     }
-
-    /// <summary>
-    /// A standby that missed the election can be ahead of the winner. It is inspected at once, because commits may be waiting for it.
-    /// </summary>
-    private bool IsStranded(PostgresStatus status, ClusterState state) => node.Rejoin.StrandedSince != 0
-        && (node.Time.GetElapsedTime(node.Rejoin.StrandedSince) > node.Config.Failover.FollowTimeout / 3
-            || (state.Synchronous?.Previous?.EndsAt is { } fork && status.Timeline == fork.Timeline && status.Lsn > fork.Lsn
-                && node.Rejoin.InspectedTerm != state.Leader?.Term));
 
     /// <summary>
     /// Measures another leader's silence. Returns the leader; null if there is none, or its watchdog has killed its server.

@@ -12,6 +12,9 @@ internal interface ISoftwareWatchdog
     /// <summary>True while a watchdog runs that obeys <see cref="FreezeAfter"/>. One from an older version does not.</summary>
     bool CanFreeze { get; }
 
+    /// <summary>A text for the next agent process, which lasts as long as the watchdog runs; empty for none.</summary>
+    string Note { get; set; }
+
     /// <summary>Starts the watchdog if it is not running. Called before each leader term, and regularly during it.</summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.MissingProgram"/>: it cannot be started. <see cref="Reason.NotSupportedHere"/>: the required watchdog device is

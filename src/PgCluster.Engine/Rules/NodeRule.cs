@@ -192,7 +192,7 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>The reason why this leader should step down in favor of an eligible standby; null when it should not.</summary>
     public string? Unfit { get; init; }
 
-    /// <summary>True when this standby is not streaming, and the cause cannot be a transient fault.</summary>
+    /// <summary>True when this standby's WAL must be compared with the leader's, because it may be unable to stream.</summary>
     public bool Stranded { get; init; }
 
     /// <summary>True when there has been no leader for long enough that another node could have been elected.</summary>
@@ -244,16 +244,13 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True during a forced failover from this node.</summary>
     public bool IsBeingFenced => OperationFences && Decision!.From == Self;
 
-    /// <summary>
-    /// True when etcd names another node as leader, as promoted, or as last leader, and this server does not continue its WAL.
-    /// </summary>
-    public bool IsSuperseded =>
-        (Leader is { } leader && leader.Node != Self)
-        || (Decision is { State: DecisionState.Promoted } decided && decided.Target != Self && decided.Timeline > Server.Timeline)
-        || (Leader is null && LastLeader is { } last && last.Node != Self && (last.Timeline >= Server.Timeline || HasForked));
+    /// <inheritdoc cref="Lineage.IsSuperseded"/>
+    public bool IsSuperseded => Lineage.IsSuperseded(Self, Server, Leader, Decision);
 
-    /// <summary>A restore forks the history on an operator's request.</summary>
-    private bool HasForked => !RecordsAreOutdated && Restore?.IsPending(LastLeader) != true && Lineage.HasForked(Server, LastLeader);
+    public Lineage Lineage => new(LastLeader, RecordsAreOutdated)
+    {
+        Cluster = Cluster, Replacements = [.. new IDataReplacement?[] { Upgrade, Restore }.OfType<IDataReplacement>()],
+    };
 }
 
 /// <summary>

@@ -6,8 +6,13 @@ namespace PgCluster.Engine.State;
 /// The cluster's small keys, read in one request at one revision. A record is null when its key is absent, and is parsed when it is first
 /// used. A record about leadership that cannot be parsed is an error, as if etcd had not answered.
 /// </summary>
-internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IReadOnlyDictionary<string, string>? policy = null)
+internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
 {
+    // These records contain timelines, which mean nothing under another system identifier.
+    private static readonly string[] Positions = [StoreKeys.LastLeader, StoreKeys.Synchronous, StoreKeys.Operation];
+
+    private View _view = new(null, null, null);
+
     /// <summary>Who leads.</summary>
     public LeaderRecord? Leader => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Leader], EngineJson.Default.LeaderRecord);
 
@@ -34,10 +39,10 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
         field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Synchronous], EngineJson.Default.SynchronousPolicyRecord);
 
     /// <summary>Which database system the cluster is.</summary>
-    public ClusterRecord? Cluster => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterRecord);
+    public ClusterRecord? Cluster => field ??= _view.Identity ?? EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterRecord);
 
     /// <summary>The policy in force. Null if the last leader's version does not maintain it: each node then follows its file.</summary>
-    public IReadOnlyDictionary<string, string>? Policy => policy ?? (LastLeader?.FilePolicy is null ? null : Cluster?.Policy);
+    public IReadOnlyDictionary<string, string>? Policy => _view.Policy ?? (LastLeader?.FilePolicy is null ? null : Cluster?.Policy);
 
     /// <summary>The last restore; null when there was none, or the cluster has taken another system identifier since.</summary>
     public RestoreRecord? Restore => EngineJson.ReadOrRefuse(this[StoreKeys.Restore], EngineJson.Default.RestoreRecord) is { } restore
@@ -47,6 +52,11 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
     public UpgradeRecord? Upgrade => field ??=
         EngineJson.ReadOrRefuse(this[StoreKeys.Upgrade], EngineJson.Default.UpgradeRecord) is { } upgrade
         && upgrade.Identifier == Cluster?.SystemIdentifier ? upgrade : null;
+
+    public IReadOnlyList<IDataReplacement> Replacements => [.. new IDataReplacement?[] { Upgrade, Restore }.OfType<IDataReplacement>()];
+
+    /// <summary>The keys that describe a replaced identity. They read as absent, and the next leader must replace or delete them.</summary>
+    public IReadOnlyList<string> ObsoleteKeys => _view.Identity is null ? [] : Positions;
 
     /// <summary>Another database that clients move to, or have moved to.</summary>
     public Redirect? Redirect => field ??= Redirect.FromJson(this[StoreKeys.Redirect]?.Value);
@@ -68,7 +78,14 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
         field ??= NodeSuspensions.From(snapshot.Entries.Where(IsSuspendedNode));
 
     /// <summary>One of the keys as it was read; null when it was absent.</summary>
-    public StoreEntry? this[string key] => snapshot.Entries.FirstOrDefault(e => e.Key == key);
+    public StoreEntry? this[string key]
+    {
+        get
+        {
+            _view.Reads?.Add(key);
+            return ObsoleteKeys.Contains(key) ? null : Stored(key);
+        }
+    }
 
     /// <summary>Reads it.</summary>
     public static Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) =>
@@ -89,10 +106,16 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
     }
 
     /// <summary>This state with a policy that overrides the recorded one.</summary>
-    public ClusterState WithPolicy(IReadOnlyDictionary<string, string>? newer) => new(keys, snapshot, newer);
+    public ClusterState WithPolicy(IReadOnlyDictionary<string, string>? newer) => With(_view with { Policy = newer });
+
+    /// <summary>This state with the identity that an agent remembers, if etcd has reverted to one that it replaced.</summary>
+    public ClusterState WithIdentity(ClusterRecord? known) => known?.Succeeds(Cluster) == true ? With(_view with { Identity = known }) : this;
+
+    /// <summary>This state, which adds every key that is read from it to a set.</summary>
+    public ClusterState Recording(ISet<string> reads) => With(_view with { Reads = reads });
 
     /// <summary>The condition that a key still is as it was read.</summary>
-    public StoreCondition Unchanged(string key) => StoreCondition.Unchanged(key, this[key]);
+    public StoreCondition Unchanged(string key) => StoreCondition.Unchanged(key, Stored(key));
 
     /// <summary>
     /// For an agent: deletes the suspensions whose time is over (<see cref="SuspensionEnd"/>), and returns the state without them.
@@ -111,8 +134,14 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot, IRead
             }
         }
 
-        return new(keys, snapshot with { Entries = standing }, policy);
+        return new(keys, snapshot with { Entries = standing }) { _view = _view };
     }
 
     private static bool IsSuspendedNode(StoreEntry entry) => entry.Key.StartsWith(StoreKeys.SuspendedNodes, StringComparison.Ordinal);
+
+    private StoreEntry? Stored(string key) => snapshot.Entries.FirstOrDefault(e => e.Key == key);
+
+    private ClusterState With(View view) => new(keys, snapshot) { _view = view };
+
+    private sealed record View(IReadOnlyDictionary<string, string>? Policy, ClusterRecord? Identity, ISet<string>? Reads);
 }

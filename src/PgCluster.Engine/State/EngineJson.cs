@@ -27,6 +27,7 @@ namespace PgCluster.Engine.State;
 [JsonSerializable(typeof(SynchronousPolicyRecord))]
 [JsonSerializable(typeof(State.LeaderRecord))]
 [JsonSerializable(typeof(State.LastLeader))]
+[JsonSerializable(typeof(LeadershipNote))]
 [JsonSerializable(typeof(State.LeaderHeartbeat))]
 [JsonSerializable(typeof(State.StandbyLeaseRecord))]
 [JsonSerializable(typeof(State.SilenceRecord))]

@@ -45,9 +45,10 @@ internal sealed class PrivateLab(int nodes, (string Option, string Value)[] opti
     }
 
     /// <summary>Stops the WAL senders of pg01, so that its standbys fall behind.</summary>
-    public async Task<IDisposable> StopReplicationAsync()
+    public async Task<IDisposable> StopReplicationAsync(string standbys = "%")
     {
-        var pids = (await this.SqlAsync("pg01", "SELECT string_agg(pid::text, ' ') FROM pg_stat_replication")).Split(' ');
+        var senders = $"SELECT string_agg(pid::text, ' ') FROM pg_stat_replication WHERE application_name LIKE '{standbys}'";
+        var pids = (await this.SqlAsync("pg01", senders)).Split(' ');
         return NodeFaults.Freeze([.. DataDirectoryProcesses.FindAll(this.DataOf("pg01")).Where(p => pids.Contains($"{p.Pid}"))]);
     }
 

@@ -46,6 +46,8 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public bool IsKilled { get; private set; }
 
+    public string Note { get; set; } = "";
+
     public bool CanFreeze => !IsKilled;
 
     public SimulatedProcess Process => _process;

@@ -36,11 +36,15 @@ internal static class AdmissionScenarios
         new(Shipped.With("pg2", Asynchronous), new("failover-to-a-node-with-another-file", ChangePolicyAsync)),
         new(ClusterSetup.Shipped(2), new("ignored-list-takes-effect-later", IgnoreListAsync)),
         new(ClusterSetup.Shipped(2), new("restore-of-etcd-revives-a-stalled-leader", ReviveLeaderAsync) { DestroysState = true }),
+        new(Shipped, new("restore-of-etcd-revives-an-unfenced-primary", ReviveUnfencedAsync) { DestroysState = true }),
         new(Shipped, new("killed-watchdog-is-replaced", ReplaceWatchdogAsync)),
         new(Shipped, Catalogue.Named("watchdog-killed-and-agent-frozen")),
         new(Shipped, new("primary-stopped-and-started", StopAndStartAsync)),
         new(Manual, new("restore-of-etcd-erases-a-promotion", ErasePromotionAsync) { DestroysState = true }),
         new(Shipped, new("standbys-reloaded-without-etcd", ReloadStandbysAsync)),
+        new(Shipped, Catalogue.Named("agents-restarted-without-etcd")) { IsDrill = true },
+        new(Shipped.With(new() { Failsafe = true }), new("isolated-leader-restarts-its-agent", RestartIsolatedAsync)),
+        new(Shipped, new("maintenance-mode-begins-during-an-election", SuspendDuringElectionAsync)),
         new(Shipped, new("disk-lost-in-maintenance-mode", LoseDiskInMaintenanceAsync) { DestroysState = true }),
     ];
 
@@ -257,6 +261,42 @@ internal static class AdmissionScenarios
             await scene.WaitAsync(Seconds(10), Seconds(11));
         });
     }
+
+    /// <summary>etcd fails before the second standby learns of the new leader. It must not return to the old one.</summary>
+    private static Task ReviveUnfencedAsync(Scene scene)
+    {
+        var restore = scene.Cluster.Etcd.TakeSnapshot();
+        return scene.WhileAsync("agent-and-watchdog-stalled", async () =>
+        {
+            var isElected = new TaskCompletionSource();
+            scene.Cluster.Records.PolicyChanged += () => scene.World.Outside.Post(() => isElected.TrySetResult());
+            await isElected.Task;
+            await Regression.RestoreAsync(scene, restore);
+            await scene.WaitAsync(Seconds(10), Seconds(11));
+        });
+    }
+
+    private static Task RestartIsolatedAsync(Scene scene) => scene.WhileAsync("isolated", async () =>
+    {
+        await scene.WaitAsync(Seconds(4), Seconds(6));
+        scene.Victim.Agent!.Process.Kill();
+        scene.Victim.StartAgent();
+        await scene.HoldAsync();
+    });
+
+    private static Task SuspendDuringElectionAsync(Scene scene) => HostFaults.WhileOffAsync(scene.Victim, async () =>
+    {
+        var cluster = scene.Cluster;
+        scene.Others.ToList().ForEach(standby => standby.Server.Slowness = Ms(100));
+        await scene.UntilAsync(() => scene.Others.Any(standby => standby.Server.Files.Configuration.Upstream is null));
+        await cluster.Operator.SuspendAsync();
+        var leader = cluster.LastLeader!.Node;
+        await scene.HoldAsync();
+        if (cluster.LastLeader.Node != leader)
+        {
+            scene.World.Fail($"{cluster.LastLeader.Node} was elected in maintenance mode");
+        }
+    });
 
     private static Task ReloadStandbysAsync(Scene scene) => scene.WhileAsync("etcd-without-quorum", async () =>
     {

@@ -6,7 +6,7 @@ internal static class Catalogue
     public static IReadOnlyList<Fault> All { get; } =
     [
         .. HostFaults.All, .. NetworkFaults.All, .. ServerFaults.All, .. StorageFaults.All, .. OperatorActions.All, .. Maintenance.All,
-        .. FaultSequences.All, .. ReplicationSequences.All, .. LeaseSequences.All, .. MajorUpgrades.All,
+        .. FaultSequences.All, .. ReplicationSequences.All, .. LeaseSequences.All, .. MajorUpgrades.All, .. ManualInterventions.All,
     ];
 
     public static Fault Named(string name) => All.First(fault => fault.Name == name);

@@ -22,6 +22,7 @@ internal static class MajorUpgrades
         new(ClusterSetup.Shipped(2), new("new-version-does-not-start", FailFirstStartAsync)),
         new(ClusterSetup.Shipped(), new("node-returns-with-the-old-version", MissUpgradeAsync)),
         new(ClusterSetup.Shipped(), new("rollback-without-the-other-nodes", RollBackAloneAsync)),
+        new(ClusterSetup.Shipped(), new("restore-of-etcd-erases-a-major-upgrade", EraseUpgradeAsync)),
     ];
 
     private static async Task UpgradeAsync(Scene scene)
@@ -69,6 +70,25 @@ internal static class MajorUpgrades
             await scene.Cluster.Operator.UpgradeAsync(VersionOf(scene.Victim) + 1);
             await EndAsync(scene);
         }
+    }
+
+    /// <summary>The snapshot is from before the first or the second of two upgrades, and names another leader.</summary>
+    private static async Task EraseUpgradeAsync(Scene scene)
+    {
+        List<Action> snapshots = [];
+        foreach (var version in (int[])[New - 1, New])
+        {
+            await scene.Cluster.Operator.FailOverAsync(new());
+            await scene.HoldAsync();
+            snapshots.Add(scene.Cluster.Etcd.TakeSnapshot());
+            (scene with { IsAlone = true }).ExpectSuccess("a major upgrade", await scene.Cluster.Operator.UpgradeAsync(version));
+            await scene.Cluster.Operator.CompleteUpgradeAsync();
+            await scene.HoldAsync();
+        }
+
+        await (scene.Dice.Chance(0.5) ? scene.Cluster.Operator.FailOverAsync(new()) : Task.CompletedTask);
+        await Regression.RestoreAsync(scene, scene.Dice.Pick(snapshots));
+        await scene.HoldAsync();
     }
 
     private static async Task FailFirstStartAsync(Scene scene)

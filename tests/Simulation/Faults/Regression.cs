@@ -56,6 +56,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         .. SafetyScenarios.All,
         .. AdmissionScenarios.All,
         .. MajorUpgrades.Scenarios,
+        .. ManualInterventions.Scenarios,
     ];
 
     /// <summary>True to hold the fault to the limits of a drill.</summary>

@@ -1,3 +1,4 @@
+using PgCluster.Tests.Simulation.Oracles;
 using PgCluster.Tests.Simulation.Postgres;
 
 namespace PgCluster.Tests.Simulation.Faults;
@@ -10,6 +11,7 @@ internal static class StorageFaults
         new("etcd-without-quorum", LoseQuorumAsync) { SparesPrimary = setup => setup.Config.Leader.Failsafe },
         new("etcd-returns-briefly", ReturnBrieflyAsync) { SparesPrimary = setup => setup.Config.Leader.Failsafe },
         new("etcd-returns-slowly", ReturnSlowlyAsync) { SparesPrimary = setup => setup.Config.Leader.Failsafe },
+        new("agents-restarted-without-etcd", RestartAgentsAsync) { SparesPrimary = setup => setup.Config.Leader.Failsafe, Weight = 2 },
         new("etcd-full", scene => scene.DuringAsync(() => scene.Cluster.Etcd.IsFull = true, () => scene.Cluster.Etcd.IsFull = false))
         {
             SparesPrimary = _ => true,
@@ -41,6 +43,23 @@ internal static class StorageFaults
             process.Thaw();
         });
     }
+
+    private static Task RestartAgentsAsync(Scene scene) => scene.WhileAsync("etcd-without-quorum", async () =>
+    {
+        foreach (var node in scene.Dice.Shuffle(scene.Cluster.Nodes))
+        {
+            await scene.WaitAsync(Seconds(6), Seconds(12));
+            node.Agent?.Process.Kill();
+            await scene.WaitAsync(Ms(200), Seconds(4));
+            node.StartAgent();
+        }
+
+        await scene.WaitAsync(Seconds(11), Seconds(12));
+        if (scene is { IsAlone: true, Cluster: { Primary: null, Setup.Overrides.IsEmpty: true, Config.Leader.Failsafe: true } })
+        {
+            scene.World.Fail($"{Violation.NeedlessStop}: the primary accepts no writes after the agents were restarted");
+        }
+    });
 
     private static async Task ReturnBrieflyAsync(Scene scene)
     {

@@ -22,7 +22,7 @@ internal sealed record DataFiles
     /// <summary>No further rewind can repair these files.</summary>
     public bool WasStartedDuringRewind { get; set; }
 
-    /// <summary>True while pg_control is renamed.</summary>
+    /// <summary>True while pg_control is renamed or lost.</summary>
     public bool IsDisabled { get; set; }
 
     /// <summary>The old version's directory, which shares its relation files with this one.</summary>

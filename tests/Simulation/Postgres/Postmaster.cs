@@ -32,6 +32,9 @@ internal sealed class Postmaster
 
     public Phase Phase { get; private set; }
 
+    /// <summary>True if an operator promotes it beside the cluster's primary. No client of the cluster writes to it.</summary>
+    public bool IsRogue { get; set; }
+
     public bool AcceptsConnections => Process.IsAlive && Phase is Phase.Standby or Phase.Primary;
 
     /// <summary>The settings in force.</summary>
@@ -177,7 +180,7 @@ internal sealed class Postmaster
     {
         Phase = Phase.Primary;
         Server.Say($"ACCEPTS WRITES at {Files.Wal}, synchronous_standby_names = '{Configuration.SynchronousStandbyNames}'");
-        Server.Observer?.Opened(Server);
+        (IsRogue ? null : Server.Observer)?.Opened(Server);
         Server.World.Reached(Server.Host);
     }
 

@@ -15,7 +15,8 @@ internal static class ServerStatus
 
     public static PostgresStatus OfRunning(Postmaster postmaster)
     {
-        var (files, isPrimary, upstream) = (postmaster.Server.Files, postmaster.Phase == Phase.Primary, postmaster.Receiver.Upstream);
+        var (files, isPrimary) = (postmaster.Server.Files, postmaster.Phase == Phase.Primary);
+        var upstream = isPrimary ? null : postmaster.Receiver.ApparentUpstream;
         return Common(files.Wal.System) with
         {
             State = isPrimary || upstream is not null ? NodeState.Running : NodeState.NotStreaming,
@@ -28,7 +29,7 @@ internal static class ServerStatus
             ReplayLsn = isPrimary ? null : postmaster.Receiver.Replayed.End,
             ReplayPaused = !isPrimary && postmaster.Receiver.IsPaused,
             Restoring = files.Signal == Signal.Recovery,
-            UpstreamAddress = upstream is null ? null : $"{upstream.Name}:{Server.Port}",
+            UpstreamAddress = upstream is null ? null : $"{upstream}:{Server.Port}",
             UpstreamSlot = postmaster.Configuration.Slot,
             SynchronousStandbyNames = postmaster.Configuration.SynchronousStandbyNames,
             Standbys = postmaster.Senders.Describe(),

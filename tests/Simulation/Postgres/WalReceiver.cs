@@ -5,6 +5,7 @@ internal sealed class WalReceiver(Postmaster postmaster)
 {
     private ReplicationLink? _link;
     private bool _isAccepted;
+    private bool _isRefetching;
     private int _attempts;
 
     public WalRecord Replayed { get; private set; } = postmaster.Server.Files.Wal;
@@ -14,6 +15,10 @@ internal sealed class WalReceiver(Postmaster postmaster)
 
     /// <summary>The server that it streams from; null when it does not stream.</summary>
     public Server? Upstream => _isAccepted ? _link!.Sender.Server : null;
+
+    /// <summary>The upstream that a probe sees. A standby beyond a fork fetches its last segment repeatedly, and seems to stream.</summary>
+    public string? ApparentUpstream =>
+        Upstream?.Name ?? (_isRefetching && _attempts % 2 == 0 ? postmaster.Configuration.Upstream : null);
 
     /// <summary>True when it has no connection and attempts none.</summary>
     public bool IsDetached => _link is null && postmaster.Configuration.Upstream is null;
@@ -78,9 +83,11 @@ internal sealed class WalReceiver(Postmaster postmaster)
         {
             Server.Say($"cannot stream from {link.Sender.Server.Name}, whose WAL does not continue its own at {files.Wal}");
             Close(link);
+            _isRefetching = wal.Timeline > files.Wal.Timeline;
             return;
         }
 
+        _isRefetching = false;
         if (!_isAccepted)
         {
             Server.Say($"streams from {link.Sender.Server.Name}");

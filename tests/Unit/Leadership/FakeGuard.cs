@@ -17,6 +17,8 @@ internal sealed class FakeGuard(TimeProvider time) : ISoftwareWatchdog
 
     public bool IsArmed => Deadline is not null;
 
+    public string Note { get; set; } = "";
+
     public bool CanFreeze => true;
 
     /// <summary>Since the test's begin; null when there is none.</summary>

@@ -150,7 +150,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         // Its server is a standby of that one by then, and must not be stopped.
         await TakeAsync();
-        Assert.True(await _leaderLease.YieldAsync("op", Cancel));
+        Assert.True(await _leaderLease.YieldAsync("op", null, Cancel));
         _store.Put(StoreKeys.LeaderHeartbeat, new LeaderHeartbeat("another", 2.4).ToJson());
         await PassRenewedAsync(40);
 
@@ -380,7 +380,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         var said = _store.Value(StoreKeys.LastLeader);
 
         Assert.False(await _leaderLease.RecordAsync(said => said with { Lsn = new Lsn(5) }, [new StoreOperation.Put("/x", "y")], Cancel));
-        Assert.False(await _leaderLease.YieldAsync("op", Cancel));
+        Assert.False(await _leaderLease.YieldAsync("op", null, Cancel));
         await _leaderLease.ReleaseAsync("why", Cancel);
 
         Assert.Equal("another", _store.Value(StoreKeys.Leader));
@@ -393,9 +393,9 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         await TakeAsync();
 
-        Assert.True(await _leaderLease.YieldAsync("op", Cancel));
+        Assert.True(await _leaderLease.YieldAsync("op", null, Cancel));
         Assert.Equal("op", LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.YieldsTo);
-        Assert.True(await _leaderLease.YieldAsync(null, Cancel));
+        Assert.True(await _leaderLease.YieldAsync(null, null, Cancel));
         Assert.Null(LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.YieldsTo);
         Assert.True(await _leaderLease.RecordAsync(said => said with { Lsn = new Lsn(5) }, [], Cancel));
         Assert.Equal(new Lsn(5), Last.Lsn);
@@ -478,7 +478,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     private static LeaseAdmission Admit(params StoreEntry?[] keys)
     {
         var state = new ClusterState(new("/master"), new([.. keys.OfType<StoreEntry>()], null));
-        return LeaseAdmission.Decide(new("pg01", LeaseClaim.Resumption, new() { State = NodeState.Running }, state) { MissingWal = null });
+        return new(new("pg01", LeaseClaim.Resumption, new() { State = NodeState.Running }, state), LeaseAdmissionTests.AgentWith([]));
     }
 
     private async Task TakeAsync() =>

@@ -3,10 +3,82 @@ using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership;
 
-/// <summary>The last leader, pg01, had flushed timeline 2 up to 0/500. pg02 is on timeline 4.</summary>
+/// <summary>The last leader, pg01, had flushed timeline 2 up to 0/500. A history lists each timeline with its end.</summary>
 public sealed class LineageTests
 {
-    private static readonly LastLeader Last = new("pg01", 2, "t") { Flushed = Lsn.Parse("0/500") };
+    private static readonly LastLeader Last =
+        new("pg01", 2, "t") { Parent = new(1, new(0x100)), Flushed = new(0x500), Replicated = new(0x400) };
+
+    [Theory]
+    [InlineData("1:100 2:500", "Current", false, false)]
+    [InlineData("1:100 2:500 3:600", "Current", false, false)]
+    [InlineData("2:500", "Current", false, false)]
+    [InlineData("1:100 2:4FF", "Behind", false, false)]
+    [InlineData("1:100", "Behind", false, false)]
+    [InlineData("1:101", "Diverged", false, false)]
+    [InlineData("1:100 2:400 3:900", "Diverged", true, false)]
+    [InlineData("1:100 2:3FF 3:900", "Diverged", true, true)]
+    [InlineData("1:800 3:900", "Diverged", true, true)]
+    [InlineData("1:90 2:900", "Diverged", true, true)]
+    [InlineData("1:90 2:800 3:900", "Diverged", true, true)]
+    [InlineData("3:900", "Unknown", false, false)]
+    [InlineData("3:800 4:900", "Unknown", false, false)]
+    public void A_history_is_compared_with_the_last_leaders(string history, string ancestry, bool hasForked, bool isAbandoned)
+    {
+        var (lineage, server) = (new Lineage(Last, RecordsAreOutdated: false), At(history));
+
+        Assert.Equal((ancestry, hasForked, isAbandoned), ($"{lineage.Judge(server)}", lineage.HasForked(server), lineage.IsAbandoned(server)));
+        Assert.Equal(hasForked, new Lineage(Last with { Replicated = null }, false).IsAbandoned(server));
+        Assert.Equal(Ancestry.Unknown, lineage.Judge(server with { Lsn = null }));
+        Assert.Equal(Ancestry.Unknown, new Lineage(Last with { Flushed = null }, false).Judge(server));
+        Assert.Equal(Ancestry.Unknown, new Lineage(Last, RecordsAreOutdated: true).Judge(server));
+    }
+
+    [Theory]
+    [InlineData("7", "1:100 2:500", "Replaced", false)]
+    [InlineData("6", "1:100", "Replaced", false)]
+    [InlineData("8", "1:100 2:500", "Foreign", false)]
+    [InlineData("7", "1:50 3:60", "Unknown", true)]
+    public void A_pending_restore_replaces_the_leaders_history(string system, string history, string ancestry, bool isIncluded)
+    {
+        var lineage = new Lineage(Last, false)
+        {
+            Cluster = new("7", "c", default, ""), Replacements = [new RestoreRecord("r", "pg02", 3, "7", "6")],
+        };
+        var server = At(history) with { SystemIdentifier = system };
+
+        Assert.Equal((ancestry, isIncluded), ($"{lineage.Judge(server)}", lineage.Includes(server)));
+    }
+
+    [Theory]
+    [InlineData(0x100, "Behind")]
+    [InlineData(0x101, "Diverged")]
+    public void A_standby_diverges_only_when_it_replays_beyond_the_fork(ulong replayed, string ancestry) =>
+        Assert.Equal(ancestry, $"{Lineage.CompareStandby(At("1:200") with { ReplayLsn = new(replayed) }, At("1:100 2:500"))}");
+
+    [Theory]
+    [InlineData(true, "pg02", 3, true)]
+    [InlineData(true, "pg02", 2, false)]
+    [InlineData(true, "pg01", 3, false)]
+    [InlineData(false, "pg02", 3, false)]
+    public void A_later_promotion_of_another_node_supersedes_the_last_leader(bool isPromoted, string target, int timeline, bool expected)
+    {
+        var decision = new OperationDecision("op", isPromoted ? DecisionState.Promoted : DecisionState.Abandoned, null, target, timeline);
+
+        Assert.Equal(expected, new Lineage(Last, false).IsSuperseded("pg01", At("1:100 2:500"), null, decision));
+    }
+
+    [Theory]
+    [InlineData("6", 2, 0, true)]
+    [InlineData("6", 3, 0, false)]
+    [InlineData("7", 2, 0, false)]
+    [InlineData("6", 2, 1, false)]
+    public void An_agent_keeps_its_identity_only_against_one_that_it_has_replaced(string system, int incarnation, int day, bool isKept)
+    {
+        var known = new ClusterRecord("7", "c", default, "") { Incarnation = 3 };
+
+        Assert.Equal(isKept, known.Succeeds(new(system, "c", known.InitializedAt.AddDays(day), "") { Incarnation = incarnation }));
+    }
 
     [Theory]
     [InlineData("1 0/100;2 0/500", false, true)]
@@ -31,5 +103,11 @@ public sealed class LineageTests
         Assert.Equal(outranks, !new NodeSituation("pg02", promoted) { LastLeader = Last, RecordsAreOutdated = isOutdated }.IsSuperseded);
         Assert.Equal(outranks, PrimaryStartRule.WithoutForks([new("pg02", promoted, "1", default)], Last, isOutdated).Any());
         Assert.Equal(outranks, quorum.Judge("pg02").IsComplete);
+    }
+
+    internal static PostgresStatus At(string history)
+    {
+        var ends = TimelineHistory.Parse(0, history.Replace(' ', '\n').Replace(":", " 0/", StringComparison.Ordinal)).Switches;
+        return new() { State = NodeState.Running, Timeline = ends[^1].Timeline, Lsn = ends[^1].Lsn, Ancestors = [.. ends.SkipLast(1)] };
     }
 }

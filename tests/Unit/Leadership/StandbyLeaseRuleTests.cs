@@ -44,7 +44,7 @@ public sealed class StandbyLeaseRuleTests
     [Fact]
     public async Task A_grant_is_revoked_only_after_its_last_promise_and_is_never_renewed_again()
     {
-        var grant = new LeaseGrant(Ttl, _time);
+        var grant = new LeaseGrant(Ttl, new(new FakeGuard(_time)), _time);
         var id = await grant.RenewGrantAsync("pg01", Length, Token);
         var first = grant.Latest!;
         _time.Advance(Length);
@@ -64,7 +64,7 @@ public sealed class StandbyLeaseRuleTests
     [Fact]
     public async Task A_shorter_request_does_not_shorten_an_earlier_promise()
     {
-        var grant = new LeaseGrant(Ttl, _time);
+        var grant = new LeaseGrant(Ttl, new(new FakeGuard(_time)), _time);
         await grant.RenewGrantAsync("pg01", Length * 3, Token);
         await grant.RenewGrantAsync("pg02", Length, Token);
         _time.Advance(Length * 2);

@@ -42,8 +42,8 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
 
             // After an interrupted restore in place, the node's base backup needs the space.
             await (node.Status is { HalfRewound: true } ? recovery.RemoveLeftoversAsync(cancellationToken) : Task.CompletedTask);
-            if (node is { WaitsFor: null, Jobs.Current: null, Cluster: { } cluster, Status: { State: NodeState.Running } server }
-                && !server.Restoring && !cluster.IsForeign(server.SystemIdentifier) && node.Restore?.Replaces(server) != true)
+            if (node is { WaitsFor: null, Jobs.Current: null, Cluster: not null, Status: { State: NodeState.Running } server }
+                && !server.Restoring && node.Lineage.Includes(server))
             {
                 await RoundAsync(server, cancellationToken);
                 _logged = null;

@@ -1,12 +1,9 @@
 namespace PgCluster.Engine.Agent;
 
 /// <summary>The backup that this node is taking. The backup loop of the next supervisor joins it instead of starting another.</summary>
-#pragma warning disable CA1001 // Its token source has no handle or timer.
 internal sealed class BackupRun(LongWork work)
-#pragma warning restore CA1001
 {
-    private CancellationTokenSource _cancel = new();
-    private Task _running = Task.CompletedTask;
+    private BackgroundWork _running = BackgroundWork.None;
     private string? _requestId;
 
     /// <param name="requestId">Null for a scheduled backup.</param>
@@ -15,14 +12,14 @@ internal sealed class BackupRun(LongWork work)
     {
         try
         {
-            if (_running.IsCompleted || _requestId != requestId)
+            if (_running.Ended.IsCompleted || _requestId != requestId)
             {
-                await Task.WhenAny(_running).WaitAsync(cancellationToken);
-                (_cancel, _requestId) = (new(), requestId);
-                _running = BackUpAsync(type, isExtra);
+                await _running.Ended.WaitAsync(cancellationToken);
+                _requestId = requestId;
+                _running = BackgroundWork.Start(token => BackUpAsync(type, isExtra, token));
             }
 
-            await _running.WaitAsync(cancellationToken);
+            await _running.CompleteAsync().WaitAsync(cancellationToken);
         }
         catch (OperationCanceledException) when (!work.Node.MembersHaveChanged)
         {
@@ -31,18 +28,14 @@ internal sealed class BackupRun(LongWork work)
         }
     }
 
-    public async Task CancelAsync()
-    {
-        await _cancel.CancelAsync();
-        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
+    public Task CancelAsync() => _running.CancelAsync();
 
-    private async Task BackUpAsync(BackupType type, bool isExtra)
+    private async Task BackUpAsync(BackupType type, bool isExtra, CancellationToken cancellationToken)
     {
         try
         {
             Report(0);
-            await work.Node.Backups.Repository.BackUpAsync(type, _requestId, isExtra, percent => Report(percent), _cancel.Token);
+            await work.Node.Backups.Repository.BackUpAsync(type, _requestId, isExtra, percent => Report(percent), cancellationToken);
         }
         finally
         {

@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Agent;
 /// <summary>
 /// Runs one recovery into a temporary server at a time. Only a restore in place touches the node's own server.
 /// </summary>
-#pragma warning disable CA1001 // Its semaphore and token source have no handle or timer.
+#pragma warning disable CA1001 // Its semaphores have no handles.
 internal sealed partial class NodeRecovery(LongWork owner)
 #pragma warning restore CA1001
 {
@@ -17,8 +17,7 @@ internal sealed partial class NodeRecovery(LongWork owner)
 
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly SemaphoreSlim _archiving = new(1, 1);
-    private CancellationTokenSource _cancel = new();
-    private Task _running = Task.CompletedTask;
+    private BackgroundWork _running = BackgroundWork.None;
     private volatile RecoveryState? _state;
     private IRestoredCopy? _copy;
     private volatile byte[]? _lostWrites;
@@ -49,9 +48,9 @@ internal sealed partial class NodeRecovery(LongWork owner)
         }
 
         await EndAsync();
-        (_state, _cancel, _hasRemovedLeftovers) = (new(order, "reading the repository"), new(), true);
+        (_state, _hasRemovedLeftovers) = (new(order, "reading the repository"), true);
         owner.UpdateBackupState(state => state with { Recovery = order.Purpose });
-        _running = Task.Run(() => RunAsync(order, _cancel.Token), CancellationToken.None);
+        _running = BackgroundWork.Start(token => Task.Run(() => RunAsync(order, token), CancellationToken.None));
     }, cancellationToken);
 
     /// <inheritdoc cref="IBackupAgent.DiscardRecoveryAsync"/>
@@ -287,8 +286,7 @@ internal sealed partial class NodeRecovery(LongWork owner)
 
     private async Task EndAsync()
     {
-        await _cancel.CancelAsync();
-        await _running;
+        await _running.CancelAsync();
         _lostWrites = null;
         try
         {

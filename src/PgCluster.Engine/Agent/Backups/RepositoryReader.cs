@@ -20,7 +20,7 @@ internal static class RepositoryReader
 
         // After a failover during the read, the archive has a history file that the earlier probe does not know.
         if (server is not { State: NodeState.Running } || server.SystemIdentifier != catalog.SystemIdentifier || node.OnlyReadsRepository
-            || node.Status?.Timeline != server.Timeline || node.Restore?.Replaces(server) == true)
+            || node.Status?.Timeline != server.Timeline || node.Lineage.Judge(server) == Ancestry.Replaced)
         {
             return new(RestorableRanges.Survey(catalog, null, null) with { KnowsCluster = isKnown, Owner = catalog.Owner }, catalog, wal);
         }

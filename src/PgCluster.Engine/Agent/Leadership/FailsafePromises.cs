@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Agent;
 /// This agent's promises not to replace a leader that cannot write to etcd. Promises and votes exclude each other. The agent's gate is
 /// unsuitable for that, because a round holds it while it waits for an unreachable etcd.
 /// </summary>
-internal sealed class FailsafePromises(ClusterConfig file, TimeProvider time)
+internal sealed class FailsafePromises(ClusterConfig file, LeadershipNotes notes, TimeProvider time)
 {
     // Stands for the term of a promise that the previous agent process may have given.
     private const string Inherited = "";
@@ -19,8 +19,11 @@ internal sealed class FailsafePromises(ClusterConfig file, TimeProvider time)
     private long? _startedAt = time.GetTimestamp();
     private TimeSpan _leaderTtl = file.Leader.Ttl;
 
-    // The only leader that gets a promise; null if this agent has seen none, or has voted since.
-    private (string? Node, string? Term) _seen;
+    private (string? Node, string? Term) Seen
+    {
+        get => (notes.Current.SeenLeader, notes.Current.SeenTerm);
+        set => notes.Update(note => note with { SeenLeader = value.Node, SeenTerm = value.Term });
+    }
 
     /// <summary>See <see cref="NodeReport.LeaderPosition"/>.</summary>
     public WalPosition? LeaderPosition { get; private set; }
@@ -38,14 +41,15 @@ internal sealed class FailsafePromises(ClusterConfig file, TimeProvider time)
     }
 
     public NodeMemory AddTo(NodeMemory memory) =>
-        memory with { SeenLeader = _seen.Node, SeenTerm = _seen.Term, LeaderPosition = LeaderPosition };
+        memory with { SeenLeader = Seen.Node, SeenTerm = Seen.Term, LeaderPosition = LeaderPosition };
 
     /// <summary>Called when the previous agent process can no longer promise.</summary>
     public void ContinueFrom(NodeMemory? memory)
     {
         lock (_sync)
         {
-            (_startedAt, _seen, LeaderPosition) = (time.GetTimestamp(), (memory?.SeenLeader, memory?.SeenTerm), memory?.LeaderPosition);
+            (_startedAt, LeaderPosition) = (time.GetTimestamp(), memory?.LeaderPosition);
+            Seen = memory is null ? Seen : (memory.SeenLeader, memory.SeenTerm);
         }
     }
 
@@ -56,7 +60,7 @@ internal sealed class FailsafePromises(ClusterConfig file, TimeProvider time)
         lock (_sync)
         {
             var last = state.LastLeader;
-            _seen = leader is null ? _seen : (leader.Node, leader.Term);
+            Seen = leader is null ? Seen : (leader.Node, leader.Term);
             _leaderTtl = LeaderHeartbeat.FromJson(state.Heartbeat?.Value) is { } beat ? TimeSpan.FromSeconds(beat.TtlSeconds) : _leaderTtl;
             if (_startedAt is { } at && last is not { MayStillRun: true }
                 && (file.Leader.Failsafe || ClusterPolicy.Apply(state.Policy, file).Leader.Failsafe))
@@ -70,11 +74,11 @@ internal sealed class FailsafePromises(ClusterConfig file, TimeProvider time)
                 : null;
 
             // The server of a term that has ended accepts no writes. A restored etcd can show the end of an earlier term.
-            if (state.Leader is null && last is { Left: not null } && last.Term == _seen.Term)
+            if (state.Leader is null && last is { Left: not null } && last.Term == Seen.Term)
             {
                 _promises.Remove(last.Term);
                 _promises.Remove(Inherited);
-                _seen = default;
+                Seen = default;
             }
         }
     }
@@ -85,7 +89,7 @@ internal sealed class FailsafePromises(ClusterConfig file, TimeProvider time)
         lock (_sync)
         {
             var mayVote = !IsPromised;
-            _seen = mayVote ? default : _seen;
+            Seen = mayVote ? default : Seen;
             return mayVote;
         }
     }
@@ -96,7 +100,7 @@ internal sealed class FailsafePromises(ClusterConfig file, TimeProvider time)
         lock (_sync)
         {
             // A reload of the leader's agent begins a term that this agent may not have read before etcd failed.
-            if (_seen.Node != request.Leader && _seen.Term != request.Term)
+            if (Seen.Node != request.Leader && Seen.Term != request.Term)
             {
                 return false;
             }

@@ -141,8 +141,20 @@ internal sealed partial class LeaderLease(
         return false;
     }
 
+    /// <summary>Continues the term of a previous agent process. It depends on promises until the lease is acquired again.</summary>
+    /// <param name="confirmedAt">When the request was sent for which every other node has given its promise.</param>
+    public void Continue(LeaderRecord term, long confirmedAt)
+    {
+        var expired = new ExpiredLease(confirmedAt - (long)(timing.TimeToLive.TotalSeconds * time.TimestampFrequency));
+        var hold = new HeldLease(expired, term, new(_node, term.Timeline, term.Term), false) { ConfirmedAt = confirmedAt, WrittenAt = -1 };
+        guard.Arm(timing.KillAfter - time.GetElapsedTime(confirmedAt));
+        hold.RenewalLoop = Task.Run(() => RenewAsync(hold), CancellationToken.None);
+        _hold = hold;
+    }
+
     /// <summary>True if the promises of leader.failsafe have kept this term alive, and etcd has no record of its end.</summary>
-    public bool CanReattach(LastLeader? recorded) => IsHeld && _hold is { IsReplaced: false } hold && hold.ProvenAt == hold.ConfirmedAt
+    public bool CanReattach(LastLeader? recorded) =>
+        IsHeld && _hold is { IsReplaced: false, Lease: not ExpiredLease } hold && hold.ProvenAt == hold.ConfirmedAt
         && recorded is { Left: null } && recorded.Term == hold.Record.Term;
 
     /// <summary>
@@ -186,7 +198,7 @@ internal sealed partial class LeaderLease(
     /// Records in etcd that the server was stopped for an operation, whose target may now acquire the lease; null withdraws that. Returns
     /// false if this node is no longer the leader. Like <see cref="RecordAsync"/>, it must not be called concurrently.
     /// </summary>
-    public async Task<bool> YieldAsync(string? operationId, CancellationToken cancellationToken)
+    public async Task<bool> YieldAsync(string? operationId, Lsn? checkpoint, CancellationToken cancellationToken)
     {
         if (_hold is not { } hold)
         {
@@ -195,7 +207,7 @@ internal sealed partial class LeaderLease(
 
         // Set this first: once the target acquires the lease, the heartbeats of this term are rejected.
         hold.Yields |= operationId is not null;
-        var record = hold.Record with { YieldsTo = operationId };
+        var record = hold.Record with { YieldsTo = operationId, Checkpoint = checkpoint };
         var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
             [new StoreOperation.Put(StoreKeys.Leader, record.ToJson(), hold.Lease)],

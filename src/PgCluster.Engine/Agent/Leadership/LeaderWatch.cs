@@ -86,12 +86,12 @@ internal sealed class LeaderWatch(NodeContext node, NodeVoter voter)
     {
         // Read the key again. The event may be late, and this node may have voted to replace that leader since.
         if (await node.Store.GetLeaderAsync(cancellationToken) is not { } leader
-            || leader.Node == node.Self.Name || leader.Term == voter.VotedAgainst)
+            || leader.Node == node.Self.Name || leader.Term == voter.VotedAgainst || node.Records.IsOutdated)
         {
             return false;
         }
 
-        node.ThrowIfUnmanaged(node.Status);
+        node.Standing.ThrowIfUnmanaged(node.Status);
         await node.RepointAsync(node.UpstreamOf(leader.Node), cancellationToken);
         return true;
     }

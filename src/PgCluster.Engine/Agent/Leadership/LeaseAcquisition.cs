@@ -13,16 +13,17 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         var state = request.State;
         node.ApplyPolicy(state.Policy);
         node.Promises.Observe(state);
-        var admission = LeaseAdmission.Decide(request with
+        var admission = new LeaseAdmission(request, new()
         {
-            LastLeaderSighting = request.LastLeaderSighting ?? await FindReplacedPrimaryAsync(state, cancellationToken),
+            ReplacedPrimary = await FindReplacedPrimaryAsync(state, cancellationToken),
             WatchdogFault = await node.Guard.FindFaultAsync(node.Lease.Enforced ? request.Server.PostmasterPid : 0, cancellationToken),
             IsSteppingDown = !stepDown.Unfinished.IsCompleted,
-            LeaderIsSilent =
-                state.Leader is { } leader && node.Silence.UntilExpired(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero,
+            ExpiredHeartbeat = state.Leader is { } leader
+                && node.Silence.UntilExpired(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero ? state.Heartbeat : null,
+            RecordsAreOutdated = node.Records.IsOutdated,
             IsPromised = node.Promises.IsPromised,
         });
-        if (admission.Refusal is { } refusal)
+        if (admission is { Refusal: { } refusal, AwaitsFindings: false })
         {
             node.LogOnce(LogRefused, refusal.Message);
         }
@@ -38,9 +39,16 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         var state = admission.Request.State;
         var policy = PolicyRule.ForNewTerm(
             state.Policy, node.FilePolicy, state.LastLeader?.Node == node.Self.Name ? state.LastLeader.FilePolicy : null);
+        var obsolete = state.ObsoleteKeys.Except([StoreKeys.LastLeader, .. operations.Select(operation => operation.Key)]);
         var isTaken = await node.Lease.TakeAsync(
-            admission, begins with { FilePolicy = node.FilePolicy }, [.. operations, .. Record(state, admission.Request.Server, policy)],
+            admission, begins with { FilePolicy = node.FilePolicy },
+            [.. operations, .. Record(state, admission.Request.Server, policy), .. obsolete.Select(key => new StoreOperation.Delete(key))],
             early, cancellationToken);
+        if (isTaken && node.Lease.Term is { } term)
+        {
+            node.Notes.Update(note => note with { Term = new(node.Self.Name, begins.Timeline, term), Others = node.Others });
+        }
+
         node.ApplyPolicy(isTaken ? policy : state.Policy);
         return isTaken;
     }
@@ -93,11 +101,12 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         var known = state.Cluster ?? node.Cluster ?? new(system, node.Config.Name, node.Time.GetUtcNow(), $"agent of {node.Self.Name}");
         var record = known with
         {
-            Incarnation = known.Incarnation ?? (state.Restore is null ? 1 : 2),
+            Incarnation = known.Incarnation ?? (1 + state.Replacements.Count),
             MajorVersion = PostgresVersions.MajorOf(server.ServerVersion) ?? known.MajorVersion,
             Policy = policy,
         };
-        return record == state.Cluster || known.IsForeign(system) ? [] : [new StoreOperation.Put(StoreKeys.Cluster, record.ToJson())];
+        var isStored = record == state.Cluster && state.ObsoleteKeys.Count == 0;
+        return isStored || known.IsForeign(system) ? [] : [new StoreOperation.Put(StoreKeys.Cluster, record.ToJson())];
     }
 
     [LoggerMessage(2114, LogLevel.Warning, "{Refusal}")]

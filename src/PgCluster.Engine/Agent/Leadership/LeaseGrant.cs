@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Agent;
 /// This agent's grant of the standby lease. A revoked id is never returned by a renewal again, and a later agent process knows only an
 /// <see cref="Irrevocable"/> one. A revocation is therefore permanent, without anything being written to disk.
 /// </summary>
-internal sealed class LeaseGrant(TimeSpan leaderTtl, TimeProvider time) : ILeaseGrantor
+internal sealed class LeaseGrant(TimeSpan leaderTtl, LeadershipNotes notes, TimeProvider time) : ILeaseGrantor
 {
     private readonly Lock _sync = new();
     private GrantRenewal? _latest;
@@ -42,6 +42,7 @@ internal sealed class LeaseGrant(TimeSpan leaderTtl, TimeProvider time) : ILease
             var promised = _latest is null ? TimeSpan.Zero : _latest.Timing.Length - time.GetElapsedTime(_latest.At);
             var id = _latest?.Id ?? Guid.CreateVersion7(time.GetUtcNow()).ToString("n");
             _latest = new(id, leader, new(promised > length ? promised : length), time.GetTimestamp());
+            notes.Update(note => note with { Grant = id });
             return Task.FromResult(id);
         }
     }
@@ -54,6 +55,7 @@ internal sealed class LeaseGrant(TimeSpan leaderTtl, TimeProvider time) : ILease
         lock (_sync)
         {
             (Irrevocable, _latest) = (inherited ?? Irrevocable ?? _latest?.Id, null);
+            notes.Update(note => note with { Grant = Irrevocable });
         }
     }
 
@@ -76,6 +78,7 @@ internal sealed class LeaseGrant(TimeSpan leaderTtl, TimeProvider time) : ILease
                 return false;
             }
 
+            notes.Update(note => note with { Grant = null });
             (_revoked, _latest) = (last, null);
             return true;
         }

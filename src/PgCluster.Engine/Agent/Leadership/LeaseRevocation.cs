@@ -51,6 +51,12 @@ internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant
             }
 
             await UntilAgeAsync(last, due, cancellationToken);
+
+            // Without etcd, a revocation cannot replace the leader. It would only keep the server frozen when the leader's agent returns.
+            if (waited + timing.LateAfter >= timing.Patience && !await node.StoreAnswersAsync(timing.Length, cancellationToken))
+            {
+                return false;
+            }
         }
 
         await UntilAgeAsync(last, timing.Length, cancellationToken);

@@ -93,13 +93,7 @@ internal sealed class NodeElection(NodeContext node, NodeVoter voter)
         {
             RecordsAreOutdated = votes.Any(v => v.Vote?.RecordsAreOutdated == true),
         };
-        return request with
-        {
-            Server = own.Postgres,
-            CannotLead = own.CannotLead,
-            LastLeaderSighting = sighting,
-            MissingWal = quorum.Judge(node.Self.Name).Risk,
-        };
+        return request with { Server = own.Postgres, Findings = new(quorum.Judge(node.Self.Name).Risk, own.CannotLead, sighting) };
 
         async Task<(string, NodeReport?)> AskAsync(string name)
         {

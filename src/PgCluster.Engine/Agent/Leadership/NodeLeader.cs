@@ -17,20 +17,17 @@ internal sealed class NodeLeader(
     /// Acquires the lease for a server that is or was the primary. Returns false if another node holds it, etcd has changed, or the server
     /// lacks WAL.
     /// </summary>
-    public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken)
+    public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken, LeaseClaim claim = LeaseClaim.Resumption)
     {
         var state = await node.ReadStateAsync(cancellationToken);
-        var request = new LeaseRequest(node.Self.Name, LeaseClaim.Resumption, status, state)
+        var admission = await acquisition.AdmitAsync(new(node.Self.Name, claim, status, state), cancellationToken);
+        if (admission.AwaitsFindings)
         {
-            MissingWal = null, RecordsAreOutdated = node.Records.IsOutdated,
-        };
-        if (status is { Role: NodeRole.Primary, PostmasterPid: 0 } && LeaseAdmission.Decide(request).Refusal is null)
-        {
-            // An objection alerts the operator, so the WAL is compared only if nothing else prevents the start.
-            request = request with { MissingWal = await startCheck.CompareWithStoreAsync(status, state.LastLeader, cancellationToken) };
+            var missingWal = await startCheck.CompareWithStoreAsync(status, state.LastLeader, cancellationToken);
+            admission = await acquisition.AdmitAsync(admission.Request with { Findings = new(missingWal, null, null) }, cancellationToken);
         }
 
-        if (await acquisition.AdmitAsync(request, cancellationToken) is not { Refusal: null } admission)
+        if (admission.Refusal is not null)
         {
             return false;
         }
@@ -43,11 +40,12 @@ internal sealed class NodeLeader(
         // Record the policy in the same transaction. If the leader died before its first update, no standby could be elected.
         var policy = status is { Role: NodeRole.Primary, State: NodeState.Running }
             ? synchronous.Decide(status, state.Synchronous, isFailingOver: false).Record
-            : state.Restore?.IsPending(state.LastLeader) == true && state.LastLeader?.Node != node.Self.Name
-                ? await synchronous.PrepareRestoredAsync(status, state, cancellationToken)
+            : Lineage.Of(state, false).AwaitsReplacement && state.LastLeader?.Node != node.Self.Name
+                ? await synchronous.PrepareReplacementAsync(status, state, cancellationToken)
             : null;
+        var timeline = claim == LeaseClaim.Completion ? state.LastLeader!.Timeline : status.Timeline;
         return await acquisition.TakeAsync(
-            admission, LastLeader.Resumed(node.Self.Name, status.Timeline, status.Lsn, state.LastLeader), Record(policy), early: null,
+            admission, LastLeader.Resumed(node.Self.Name, timeline, status.Lsn, state.LastLeader), Record(policy), early: null,
             cancellationToken);
     }
 
@@ -129,6 +127,7 @@ internal sealed class NodeLeader(
     private LastLeader Progress(LastLeader recorded, PostgresStatus status) => recorded with
     {
         Timeline = status.Timeline,
+        Parent = status.Ancestors is [.., var parent] ? parent : null,
         Lsn = status.Lsn,
         Flushed = status.FlushLsn,
         Replicated = CommitQuorum.Replicated(node.Self.Name, status, [.. node.Config.Nodes.Select(n => n.Name)])

@@ -17,7 +17,7 @@ internal sealed class NodePromotion(
         var request = new LeaseRequest(node.Self.Name, LeaseClaim.Election, standby, ballot.State)
         {
             LeaderKeyHasExpired = leaderKeyHasExpired,
-            MissingWal = ballot.Verdict is { Source: null } verdict && verdict.Winner == node.Self.Name ? null : "it was not elected",
+            Findings = ballot.Verdict is { Source: null } verdict && verdict.Winner == node.Self.Name ? new(null, null, null) : null,
         };
         return await acquisition.AdmitAsync(request, cancellationToken) is { Refusal: null } admission
             && await TakeLeaseAsync(admission, ballot.Voters, decided, lease, cancellationToken);
@@ -30,7 +30,7 @@ internal sealed class NodePromotion(
         var decided = situation.Decision is { State: DecisionState.Promoted } decision && decision.Target == name
             ? decision
             : new(Guid.CreateVersion7(node.Time.GetUtcNow()).ToString("n"), DecisionState.Promoted, situation.LastLeader?.Node, name);
-        if (!node.Lease.IsHeld && !await leader.LeadAsync(server with { Timeline = server.Timeline + 1 }, cancellationToken))
+        if (!node.Lease.IsHeld && !await leader.LeadAsync(server, cancellationToken, LeaseClaim.Completion))
         {
             return false;
         }
@@ -57,22 +57,20 @@ internal sealed class NodePromotion(
         using var gate = await node.Jobs.EnterIdleAsync(cancellationToken);
         await using var lease = node.Lease.RequestEarly(cancellationToken);
         var (server, state) = await node.ProbeAndReadAsync(cancellationToken);
-        node.ThrowIfUnmanaged(server);
+        node.Standing.ThrowIfUnmanaged(server);
         if (state.Operation is { State: DecisionState.Promoted } repeated && node.Lease.IsHeld
             && (repeated.Id, repeated.Target) == (operation.Id, node.Self.Name))
         {
             return await PromoteAndPublishAsync(repeated, server);
         }
 
-        // The step "prove" of a planned failover has verified the WAL. In a forced one, the votes replace this value.
         var claim = state.Leader?.YieldsTo == operation.Id ? LeaseClaim.Transfer : LeaseClaim.Force;
         var request = new LeaseRequest(node.Self.Name, claim, server, state)
         {
             Operation = (operation.Id, new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision)),
-            MissingWal = null,
         };
         var admission = await acquisition.AdmitAsync(request, cancellationToken);
-        if (claim == LeaseClaim.Force && admission.Refusal is null)
+        if (admission.AwaitsFindings)
         {
             admission = await acquisition.AdmitAsync(await election.CollectForcedVotesAsync(request, cancellationToken), cancellationToken);
         }
@@ -134,6 +132,7 @@ internal sealed class NodePromotion(
             Role = NodeRole.Primary,
             State = NodeState.Running,
             Timeline = timeline,
+            Ancestors = null,
             ReplayLsn = null,
             UpstreamAddress = null
         };

@@ -36,7 +36,7 @@ internal sealed class NodeVoter(NodeContext node)
     {
         var job = node.Jobs.Current;
         var (status, state) = await node.ProbeAndReadAsync(cancellationToken);
-        node.ThrowIfReplaced(state.Restore, status);
+        (node.Standing with { Lineage = Lineage.Of(state, node.Records.IsOutdated) }).ThrowIfReplaced(status);
         await VerifyNoLeaderAsync(status, state, cancellationToken);
         node.Promises.Observe(state);
         if (!node.Promises.TryBeginVote())
@@ -53,7 +53,7 @@ internal sealed class NodeVoter(NodeContext node)
             status = await node.Server.ProbeAsync(cancellationToken);
         }
 
-        node.ThrowIfUnmanaged(status);
+        node.Standing.ThrowIfUnmanaged(status);
         var isStalled = false;
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {

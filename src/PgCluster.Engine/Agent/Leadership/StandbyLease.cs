@@ -28,11 +28,24 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     private StandbyLeaseTiming _timing = new(node.Config.Leader.StandbyLease);
     private FailoverTime? _wanted;
     private long _renewedAt;
-    private bool _isInDoubt;
+    private Phase _phase;
     private bool _wasFrozen;
     private long? _lateAt;
     private long _handoffAt = long.MinValue;
     private volatile bool _isRetired;
+
+    /// <summary>What etcd has of this term's standby lease.</summary>
+    private enum Phase
+    {
+        /// <summary>No grants. The server depends only on leader.ttl.</summary>
+        Withdrawn = 0,
+
+        /// <summary>The binding record, which etcd has confirmed.</summary>
+        Recorded,
+
+        /// <summary>Unknown: a write is unconfirmed, or etcd has reverted. Unless it is confirmed, the lease is withdrawn next.</summary>
+        InDoubt,
+    }
 
     private bool AwaitsHandoff => _handoffAt != long.MinValue && node.Time.GetElapsedTime(_handoffAt) < node.Config.Leader.Ttl;
 
@@ -52,6 +65,19 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         Retire();
         using var limit = new CancellationTokenSource(_configured.Length, node.Time);
         await MaintainAsync(() => _binding is not null, limit.Token);
+    }
+
+    /// <summary>Takes over the lease of a continued term. The server is frozen until the grants are renewed.</summary>
+    public void Continue(LeadershipNote note)
+    {
+        lock (_sync)
+        {
+            if (note.StandbyLease is { } record && record.Term == node.Lease.Term)
+            {
+                (_binding, _timing, _phase) = (record, new(note.StandbyLeaseLength), Phase.InDoubt);
+                _renewedAt = node.Time.GetTimestamp() - (long)(_timing.Length.TotalSeconds * node.Time.TimestampFrequency);
+            }
+        }
     }
 
     /// <summary>Withdraws the lease soon, and permanently.</summary>
@@ -80,17 +106,25 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         ];
         lock (_sync)
         {
-            _isInDoubt |= state.StandbyLease is { } recorded && recorded.Term == node.Lease.Term
-                && !(_binding is { } own && Agree(own, recorded.Grants));
+            if (state.StandbyLease is { } recorded && recorded.Term == node.Lease.Term && !(_binding is { } own && Agree(own, recorded.Grants)))
+            {
+                _phase = Phase.InDoubt;
+            }
+
             _wanted = FailoverTimeRule.Decide(node.Config, node.Self.Name, available, state.Silences, node.Time.GetUtcNow());
-            node.FailoverTime = !_wanted.UsesStandbyLease || (_binding is not null && IsWanted) ? _wanted : FailoverTimeRule.WithoutLease(
-                node.Config, FailoverTime.LeaderTtl,
-                !IsSynchronous ? "commits do not wait for a standby"
-                : !guard.CanFreeze ? "the software watchdog cannot freeze the server"
-                : _lateAt is not null ? "a renewal of the standby lease was late within the last minute"
-                : "the standbys have not granted the standby lease yet");
+            node.FailoverTime = !_wanted.UsesStandbyLease || (_binding is not null && IsWanted)
+                ? _wanted
+                : FailoverTimeRule.WithoutLease(node.Config, FailoverTime.LeaderTtl, WhyUnused());
         }
     }
+
+    private string WhyUnused() => this switch
+    {
+        { IsSynchronous: false } => "commits do not wait for a standby",
+        _ when !guard.CanFreeze => "the software watchdog cannot freeze the server",
+        { _lateAt: not null } => "a renewal of the standby lease was late within the last minute",
+        _ => "the standbys have not granted the standby lease yet",
+    };
 
     private static bool Agree(StandbyLeaseRecord record, IReadOnlyDictionary<string, string> grants) =>
         record.Grants.Count == grants.Count && !grants.Except(record.Grants).Any();
@@ -102,7 +136,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         {
             ForgetEndedTerm();
             ReportFreeze();
-            var isRenewing = IsPossible || _binding is not null || _isInDoubt;
+            var isRenewing = IsPossible || _phase != Phase.Withdrawn;
             if (isRenewing)
             {
                 AdoptLength();
@@ -149,7 +183,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
             if (hasEnded)
             {
                 _renewals.Clear();
-                (_lateAt, _isInDoubt) = (null, false);
+                (_lateAt, _phase) = (null, Phase.Withdrawn);
             }
         }
     }
@@ -170,8 +204,9 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     private void Unbind()
     {
-        _binding = null;
+        (_binding, _phase) = (null, _phase == Phase.Recorded ? Phase.Withdrawn : _phase);
         guard.FreezeAfter(null);
+        node.Notes.Update(note => note with { StandbyLease = null });
     }
 
     private void Renew(CancellationToken cancellationToken)
@@ -257,13 +292,15 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         {
             if (_binding is null || !IsLate)
             {
-                return _isInDoubt ? "its record in etcd is uncertain"
-                    : _binding is null ? null
-                    : !IsPossible ? "the agent is stopping, automatic failover is off, or commits do not wait for a standby"
-                    : !IsWanted ? _wanted!.Why
-                    : _lateAt is not null ? "a renewal was late"
-                    : !Agree(_binding, GrantsRenewedWithin(_timing.Patience)) ? "the standbys have changed"
-                    : null;
+                return _phase switch
+                {
+                    Phase.InDoubt => "its record in etcd is uncertain",
+                    Phase.Withdrawn => null,
+                    _ when !IsPossible => "the agent is stopping, automatic failover is off, or commits do not wait for a standby",
+                    _ when !IsWanted => _wanted!.Why,
+                    _ when _lateAt is not null => "a renewal was late",
+                    _ => Agree(_binding!, GrantsRenewedWithin(_timing.Patience)) ? null : "the standbys have changed",
+                };
             }
 
             (record, _lateAt) = (_binding, node.Time.GetTimestamp());
@@ -284,7 +321,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
             lock (_sync)
             {
                 Unbind();
-                _isInDoubt = false;
+                _phase = Phase.Withdrawn;
             }
 
             LogWithdrawn(node.Self.Name, why);
@@ -303,10 +340,14 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         }
 
         var term = node.Lease.Term;
-        if (await WriteAsync(Bind, cancellationToken) && _binding is { } record)
+        var isWritten = await WriteAsync(Bind, cancellationToken);
+        lock (_sync)
         {
-            _isInDoubt = false;
-            LogRecorded(node.Self.Name, _timing.Length.TotalSeconds, record.Grants.Count);
+            if (isWritten && _binding is { } record)
+            {
+                _phase = Phase.Recorded;
+                LogRecorded(node.Self.Name, _timing.Length.TotalSeconds, record.Grants.Count);
+            }
         }
 
         IReadOnlyDictionary<string, string>? Bind()
@@ -319,7 +360,8 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
                     return null;
                 }
 
-                (_binding, _renewedAt, _isInDoubt) = (new(term, grants), long.MinValue, true);
+                (_binding, _renewedAt, _phase) = (new(term, grants), long.MinValue, Phase.InDoubt);
+                node.Notes.Update(note => note with { StandbyLease = _binding, StandbyLeaseLength = _timing.Length });
                 Extend();
                 return grants;
             }

@@ -36,7 +36,7 @@ internal sealed class NodeRejoin(NodeContext node)
         }
 
         var streams = situation.Server.UpstreamAddress == NodeContext.TextOf(upstream);
-        if (streams)
+        if (streams && node.Rejoin.StrandedSince == 0)
         {
             // Remember the term: any timeline that this server starts later in this term was never the cluster's.
             (_streamedIn, _failedRepoints) = ((situation.Leader!.Term, node.Records.Generation), 0);
@@ -64,7 +64,11 @@ internal sealed class NodeRejoin(NodeContext node)
     /// <summary>Chooses between a start, a rewind and a base backup, and starts that job.</summary>
     public async Task BeginAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        _upstreams.Fail();
+        if (node.Rejoin.StrandedSince != 0 || situation.Server.State != NodeState.Running)
+        {
+            _upstreams.Fail();
+        }
+
         if (_pause.IsOn(situation.Leader!.Term))
         {
             return;
@@ -78,14 +82,19 @@ internal sealed class NodeRejoin(NodeContext node)
         var replacedTimeline = _streamedIn == (situation.Leader.Term, node.Records.Generation)
             ? int.MaxValue
             : situation.LastLeader?.ReplacedTimeline ?? 0;
-        var plan = situation.IsReplaced
-            ? RestoreRule.Reinitialize(inspected, options)
-            : situation.HasReplacedVersion ? UpgradeRule.Reinitialize(situation.Upgrade!, inspected, options)
+        var plan = situation.Lineage.ReplacementOf(situation.Server) is { } replacement
+            ? RejoinRule.Reinitialize(replacement, inspected, options)
             : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal);
         node.Rejoin.NoteInspected(situation.Leader.Term);
         if (plan.Method == RejoinMethod.Impossible)
         {
             ReportRepairNeeded(plan, situation.Leader, began);
+            return;
+        }
+
+        if (plan.Method == RejoinMethod.Follow && situation.Server.State == NodeState.Running)
+        {
+            node.Wake();
             return;
         }
 
@@ -99,13 +108,13 @@ internal sealed class NodeRejoin(NodeContext node)
         }
 
         // This standby still serves reads. If its base backup fails (a full disk, for example), do not stop it again and again.
-        var serves = plan.Method == RejoinMethod.Clone && situation.Server.State == NodeState.NotStreaming;
+        var serves = plan.Method == RejoinMethod.Clone && CommitQuorum.IsStandby(situation.Server);
         if (serves && _baseBackupFailedAt != 0 && node.Time.GetElapsedTime(_baseBackupFailedAt) < BaseBackupRetryInterval)
         {
             return;
         }
 
-        var (term, hasData) = (situation.Leader.Term, situation.Server.Data != DataDirectoryState.Empty);
+        var (term, hasData) = (situation.Leader.Term, inspected.Node.HasData);
         node.Jobs.Start(KindOf(plan), leader.Name, async (job, token) =>
         {
             try
@@ -207,6 +216,10 @@ internal sealed class NodeRejoin(NodeContext node)
         if (plan.Method != RejoinMethod.Follow && hasData)
         {
             await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
+        }
+        else if (!hasData && node.Status?.PostmasterPid > 0)
+        {
+            await node.Server.Process.KillAsync(cancellationToken);
         }
 
         // The watchdog would kill the new standby, or the crash recovery that precedes a rewind.

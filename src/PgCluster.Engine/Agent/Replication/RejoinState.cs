@@ -1,3 +1,4 @@
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Agent;
@@ -23,12 +24,23 @@ internal sealed class RejoinState(TimeProvider time)
 
     public void ContinueFrom(NodeMemory memory) => StrandedSince = memory.StrandedSince;
 
-    public void Observe(PostgresStatus status, bool hasJob)
+    /// <param name="leader">The leader's server as last reported.</param>
+    public void Observe(PostgresStatus status, bool hasJob, PostgresStatus? leader)
     {
-        var isStranded = status is { State: NodeState.NotStreaming, IsReplayingDelayed: false } && !hasJob;
+        // A diverged standby fetches its last segment again and again, and seems to stream meanwhile.
+        var isStranded = !hasJob && (status is { State: NodeState.NotStreaming, IsReplayingDelayed: false } || HasDiverged(status, leader));
         StrandedSince = !isStranded ? 0 : StrandedSince == 0 ? time.GetTimestamp() : StrandedSince;
-        LastFailure = status.State == NodeState.Running ? null : LastFailure;
+        LastFailure = status.State == NodeState.Running && !isStranded ? null : LastFailure;
     }
+
+    /// <summary>
+    /// True once per term for a standby that is not known to be on the leader's history, because commits may be waiting for it. Otherwise
+    /// true when it has not streamed for <paramref name="timeout"/>.
+    /// </summary>
+    public bool NeedsInspection(PostgresStatus standby, string? term, PostgresStatus? leader, TimeSpan timeout) =>
+        (StrandedSince != 0 && time.GetElapsedTime(StrandedSince) > timeout)
+        || (InspectedTerm != term && leader?.FlushLsn is not null
+            && Lineage.CompareStandby(standby, leader) is Ancestry.Diverged or Ancestry.Unknown && standby.ReplayLsn is not null);
 
     public void Fail(string why, string? remedy = null) => (LastFailure, Remedy) = (why, remedy);
 
@@ -40,4 +52,7 @@ internal sealed class RejoinState(TimeProvider time)
 
     /// <summary>The server has rejoined, or the cluster has another identity.</summary>
     public void Reset() => (LastFailure, HasRewrittenWal, StrandedSince) = (null, false, 0);
+
+    private static bool HasDiverged(PostgresStatus standby, PostgresStatus? leader) =>
+        leader?.FlushLsn is not null && Lineage.CompareStandby(standby, leader) == Ancestry.Diverged;
 }

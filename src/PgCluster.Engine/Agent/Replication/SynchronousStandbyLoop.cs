@@ -122,10 +122,10 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
     }
 
     /// <summary>
-    /// Writes the first list of a restored server that has a standby's configuration, and returns its record. The server is stopped, so
+    /// Writes the first list of replacing data that has a standby's configuration, and returns its record. The server is stopped, so
     /// its list is unknown, and every other node is expected to be reinitialized.
     /// </summary>
-    public async Task<SynchronousPolicyRecord> PrepareRestoredAsync(
+    public async Task<SynchronousPolicyRecord> PrepareReplacementAsync(
         PostgresStatus server, ClusterState state, CancellationToken cancellationToken)
     {
         var own = Inherited(SynchronousList.None, node.Config, _self, _ => true, state.Synchronous)

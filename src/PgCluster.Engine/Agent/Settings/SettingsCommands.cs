@@ -28,7 +28,7 @@ internal sealed class SettingsCommands(NodeContext node) : ISettingsAgent
 
     public async Task<SettingsTrial> TryAsync(SettingsRevision revision, CancellationToken cancellationToken)
     {
-        node.ThrowIfUnmanaged(node.Status);
+        node.Standing.ThrowIfUnmanaged(node.Status);
         var files = ManagedFilesRule.For(revision, node.Config, node.Self.Name);
         var trial = await node.Server.Configuration.TryAsync(files, cancellationToken);
         return trial with { Error = trial.Error is { } error ? SettingSecrets.Redact(error, files) : null };
@@ -58,7 +58,7 @@ internal sealed class SettingsCommands(NodeContext node) : ISettingsAgent
 
     public Task<IReadOnlyList<string>> ResetAlteredAsync(IReadOnlyList<string> names, bool dryRun, CancellationToken cancellationToken)
     {
-        node.ThrowIfUnmanaged(node.Status);
+        node.Standing.ThrowIfUnmanaged(node.Status);
         SettingPolicy.ThrowIfRefused(names);
         return node.Status?.State is NodeState.Running or NodeState.NotStreaming || node.Jobs.Current?.Info.OnlyStarts() == false
             ? throw new PgClusterException(Reason.PlanStale, $"PostgreSQL on {node.Self.Name} is running, or is being repaired")

@@ -154,8 +154,15 @@ internal static class Checkup
     {
         var view = facts.View;
         var running = view.RunningPrimaries.Select(n => n.Name).ToArray();
+        var standbys = view.Nodes.SelectMany(n => n.Postgres?.Standbys ?? []).Select(standby => standby.Name);
+        var unverified = string.Join(", ", view.Nodes.Where(n => !n.Answers).Select(n => n.Name).Except(standbys)
+            .Where(name => facts.Consensus?.Of(name).Votes.Any(vote => vote is { Fresh: true, PostgresAnswers: true }) == true));
         yield return running switch
         {
+            [var only] when unverified.Length > 0 => new(
+                "OnePrimary", CheckStatus.Warning,
+                $"{only} runs as the primary, but PostgreSQL on {unverified} runs without an agent, does not stream, and may be one too",
+                $"start the agent on {unverified}, or stop PostgreSQL there", Reason.AgentUnreachable),
             [var only] => new(
                 "OnePrimary", CheckStatus.Passed,
                 string.Create(CultureInfo.InvariantCulture, $"{only} runs as the primary on timeline {view.Primary!.Node.Timeline}")),
@@ -219,6 +226,10 @@ internal static class Checkup
                     $"the primary may have lost commits: stop writes and copy the data directory of {node.Name} before any "
                         + $"node is repaired",
                     Reason.SplitBrain),
+                _ when (node.Postgres, primary?.Postgres) is ({ } own, { } upstream)
+                    && Lineage.CompareStandby(own, upstream) == Ancestry.Diverged => new("StandbyStreams", CheckStatus.Failed,
+                    $"{node.Name} has replayed WAL up to {own.ReplayLsn} that is not in the history of {primary!.Name}",
+                    $"run Repair-PgClusterNode {node.Name} if its agent does not rewind it", Reason.PostgresUnavailable),
                 _ when node.Postgres is { IsReplayingDelayed: true } => new("StandbyStreams", CheckStatus.Warning,
                     $"{node.Name} is a delayed standby, and reconnects when it has replayed its WAL up to {status.Lsn}",
                     "wait for its recovery_min_apply_delay to pass; until then, the primary retains the WAL for it"),

@@ -49,6 +49,6 @@ internal static class DurabilityCheckup
     private static IEnumerable<string> Strangers(ClusterView view, NodeObservation primary) => (primary.Postgres?.Standbys ?? [])
         .Where(peer => peer is { State: "streaming", SyncState: SyncState.Sync or SyncState.Quorum or SyncState.Potential })
         .Where(peer => view.Nodes.FirstOrDefault(n => n.Name.Equals(peer.Name, StringComparison.OrdinalIgnoreCase))
-            is null or { IsRunningPrimary: true } or { Postgres.State: NodeState.Stopped or NodeState.Crashed })
+            is null or { IsRunningPrimary: true } or { Postgres.IsDown: true })
         .Select(peer => DurabilityGap.NotTheMember(peer.Name));
 }

@@ -35,7 +35,7 @@ internal static class NextStartChecks
     /// <summary>Only what is known to keep the server down: for an operation that is about to stop it.</summary>
     public static IEnumerable<PreflightCheck> Obstacles(string node, NextStart? start) => (start?.Obstacles ?? []).Select(obstacle =>
         new PreflightCheck(CanStart, CheckStatus.Failed, $"the agent of {node} would fail to start its server: {obstacle}",
-            $"correct that on {node}, for example with ALTER SYSTEM RESET; "
+            $"correct that file, permission or setting on {node}; "
             + "if config_file, log_file or port is wrong in its cluster.toml, change it and reload the agent",
             Reason.InvalidConfiguration));
 

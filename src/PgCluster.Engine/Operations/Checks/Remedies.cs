@@ -50,7 +50,7 @@ internal static class Remedies
     public static bool NeedsPrimary(ClusterView view, NodeObservation node) => view.Primary is null && node.Postgres is { } server
         && (server.HalfRewound || server.Data != DataDirectoryState.Cluster
             || (server.Role == NodeRole.Primary
-                && new NodeSituation(node.Name, server) { Leader = view.Leader, LastLeader = view.LastLeader }.IsSuperseded));
+                && new Lineage(view.LastLeader, node.RecordsAreOutdated).IsSuperseded(node.Name, server, view.Leader, null)));
 
     private static bool CanStart(ClusterView view, NodeObservation node) => !NeedsPrimary(view, node) && node is
     {

@@ -45,13 +45,6 @@ internal static class RestoreRule
     public static string? WhyNotInPlace(ClusterConfig config, string node, LastLeader? last) =>
         last?.Node == node && config.Nodes.Count > 1 ? $"{node} has the primary's data, which a restore in place would overwrite" : null;
 
-    /// <summary>pg_rewind would need all WAL since the restore's target, which a standby rarely still has.</summary>
-    public static RejoinPlan Reinitialize(RejoinSituation situation, RejoinOptions options)
-    {
-        var plan = RejoinRule.Decide(situation, options with { CloneAnyway = true });
-        return plan.Method == RejoinMethod.Clone ? plan with { Why = "the cluster was restored from a backup" } : plan;
-    }
-
     /// <summary>
     /// The backup from which a standby of this upstream can be created; null when a base backup is better. A backup of an earlier timeline
     /// could not be told from data that a restore has replaced.

@@ -63,14 +63,14 @@ internal static class ElectionRule
     /// <summary>The winner if every standby first fetched the WAL of the most advanced one, which may itself be ineligible.</summary>
     private static ElectionVerdict? AfterFetchingWal(ElectionSituation situation)
     {
-        var standbys = situation.Nodes.Where(n => CommitQuorum.IsStandby(n.Vote) && !IsForeign(n.Vote!, situation));
-        if (standbys.MaxBy(n => WalPosition.Of(n.Vote!), WalPosition.Order) is not { Vote: { } most } source)
+        if (MostAdvanced(situation) is not { Vote: { } most } source)
         {
             return null;
         }
 
-        var verdict = Count(
-            WithStandbys(situation, vote => vote with { Timeline = most.Timeline, Ancestors = most.Ancestors, Lsn = most.Lsn }));
+        var verdict = Count(WithStandbys(situation, vote => Lineage.CompareStandby(vote, most) == Ancestry.Diverged
+            ? vote
+            : vote with { Timeline = most.Timeline, Ancestors = most.Ancestors, Lsn = most.Lsn }));
         return verdict.Winner is null
             ? null
             : verdict with { Source = source, Evidence = $"{verdict.Evidence} (after it fetches the remaining WAL from {source.Name})" };
@@ -157,7 +157,7 @@ internal static class ElectionRule
                 + $"but the other nodes have {MajoritySystemIdentifier(situation)}";
         }
 
-        var newest = situation.Nodes.Select(n => n.Vote).Where(CommitQuorum.IsStandby).Max(v => v!.Timeline);
+        var newest = MostAdvanced(situation)?.Vote!.Timeline;
         if (vote.Timeline < newest)
         {
             yield return string.Create(CultureInfo.InvariantCulture, $"is on timeline {vote.Timeline}, but another standby is on {newest}");
@@ -212,6 +212,14 @@ internal static class ElectionRule
                 CultureInfo.InvariantCulture,
                 $"is {missing} bytes of WAL behind {last.Node}, more than failover.max_data_loss ({situation.MaxDataLoss})")
             : null;
+    }
+
+    /// <summary>The standby with the most WAL of the cluster's history; null if there is none.</summary>
+    private static ElectionNode? MostAdvanced(ElectionSituation situation)
+    {
+        var lineage = new Lineage(situation.LastLeader, situation.RecordsAreOutdated);
+        return situation.Nodes.Where(n => CommitQuorum.IsStandby(n.Vote) && !IsForeign(n.Vote!, situation) && !lineage.IsAbandoned(n.Vote!))
+            .MaxBy(n => WalPosition.Of(n.Vote!), WalPosition.Order);
     }
 
     private static bool IsForeign(PostgresStatus vote, ElectionSituation situation) =>

@@ -33,10 +33,11 @@ internal static class PrimaryStartRule
     }
 
     /// <summary>The reports that can show newer WAL. Where histories have forked, the recorded leader's history counts.</summary>
-    public static IEnumerable<NodeReport> WithoutForks(IReadOnlyList<NodeReport> reports, LastLeader? last, bool recordsAreOutdated) =>
-        recordsAreOutdated || reports.Any(r => r.RecordsAreOutdated == true)
-            ? reports
-            : reports.Where(r => r.Name == last?.Node || !Lineage.HasForked(r.Postgres, last));
+    public static IEnumerable<NodeReport> WithoutForks(IReadOnlyList<NodeReport> reports, LastLeader? last, bool recordsAreOutdated)
+    {
+        var lineage = new Lineage(last, recordsAreOutdated || reports.Any(r => r.RecordsAreOutdated == true));
+        return reports.Where(r => r.Name == last?.Node || !lineage.HasForked(r.Postgres));
+    }
 
     /// <summary>
     /// After etcd was reverted, any node may have been the leader since. Objects when a node has not reported its position.

@@ -21,6 +21,9 @@ internal static class StepDownRule
         // An operator is restoring a backup.
         { Restoring: true } => null,
 
+        // No wait can bring the files back.
+        { HasLostData: true } => config.Agent.ProbeInterval,
+
         // The server responds, and may be serving every client except the agent.
         { RefusesAgent: true } => null,
 

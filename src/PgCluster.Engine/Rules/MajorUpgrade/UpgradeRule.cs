@@ -40,14 +40,6 @@ internal static class UpgradeRule
         var stage => stage == UpgradeStages.Obsolete,
     };
 
-    /// <summary>A former primary may have commits that no other node has, and so may every node after an operator's rollback.</summary>
-    public static RejoinPlan Reinitialize(UpgradeRecord upgrade, RejoinSituation situation, RejoinOptions options)
-    {
-        var keepsCopy = options.KeepCopy || situation.Node.Role == NodeRole.Primary || upgrade.Node == upgrade.RollbackNode;
-        var plan = RejoinRule.Decide(situation, options with { CloneAnyway = true, KeepCopy = keepsCopy });
-        return plan.Method == RejoinMethod.Clone ? plan with { Why = "the cluster has changed its major version" } : plan;
-    }
-
     private static NodeAction? DuringHold(NodeSituation s) =>
         !IsHeld(s) ? NodeAction.EndUpgradeHold
         : s.HoldsLease || s.Server is { Role: NodeRole.Primary, State: NodeState.Running } ? ForReplacedData(s)

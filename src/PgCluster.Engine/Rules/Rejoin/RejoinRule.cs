@@ -59,12 +59,25 @@ internal static class RejoinRule
             : plan with { Method = RejoinMethod.Impossible, Why = $"{Why}; run Repair-PgClusterNode -Method Clone to reinitialize it" };
     }
 
+    /// <summary>For replaced data. pg_rewind would need all WAL since the histories forked, which a standby rarely still has.</summary>
+    public static RejoinPlan Reinitialize(IDataReplacement replacement, RejoinSituation situation, RejoinOptions options)
+    {
+        var keepsCopy = options.KeepCopy || replacement.NeedsCopyOf(situation.Node.Role);
+        var plan = Decide(situation, options with { CloneAnyway = true, KeepCopy = keepsCopy });
+        return plan.Method == RejoinMethod.Clone ? plan with { Why = replacement.Cause } : plan;
+    }
+
     private static RejoinPlan DecideIfItCanBeCopied(RejoinSituation situation, RejoinOptions options)
     {
         var (node, upstream) = situation;
         if (node is { Running: true, Role: NodeRole.Primary })
         {
             return new RejoinPlan(RejoinMethod.Impossible, "it is running as a primary and must be stopped first");
+        }
+
+        if (node.IsDamaged)
+        {
+            return Clone(new RejoinPlan(RejoinMethod.Clone, "its data directory has files, but pg_control is missing or damaged"), options);
         }
 
         if (!node.HasData)

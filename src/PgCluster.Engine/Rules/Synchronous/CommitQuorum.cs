@@ -58,14 +58,16 @@ internal sealed class CommitQuorum(
             return Doubt($"etcd has no record of the synchronous standbys of {last?.Node ?? "the last primary"}");
         }
 
-        if (!RecordsAreOutdated && Lineage.HasForked(server, last))
+        var lineage = new Lineage(last, RecordsAreOutdated);
+        if (lineage.HasForked(server))
         {
             return Doubt($"the timeline of {candidate} branched off before {last!.Flushed}, which {last.Node} had flushed");
         }
 
         var position = WalPosition.Of(server);
         var known = new[] { recorded.Timeline, last?.Timeline ?? 0, last?.ReplacedTimeline ?? 0 }.Max();
-        if (RecordsAreOutdated || Others(candidate, server).Select(n => n.Server).Append(server).Any(s => s?.Timeline > known))
+        if (RecordsAreOutdated
+            || Others(candidate, server).Select(n => n.Server).Append(server).Any(s => s?.Timeline > known && !lineage.IsAbandoned(s)))
         {
             return WithoutRecords(candidate, server);
         }
@@ -118,7 +120,7 @@ internal sealed class CommitQuorum(
 
     /// <summary>A former primary that has been down since before the policy began has acknowledged nothing under it.</summary>
     private bool NeverStreamedUnder(SynchronousPolicyRecord policy, string name, PostgresStatus server) =>
-        server is { Role: NodeRole.Primary, State: NodeState.Stopped or NodeState.Crashed, Timeline: > 0 }
+        server is { Role: NodeRole.Primary, IsDown: true, Timeline: > 0 }
         && server.Timeline < policy.Timeline
         && recorded!.InForce.TakeWhile(newer => !ReferenceEquals(newer, policy)).All(newer => newer.Primary != name);
 
@@ -135,7 +137,7 @@ internal sealed class CommitQuorum(
         bool HasNoMore(PostgresStatus? server) => IsStandby(server)
             ? !WalPosition.Of(server!).IsAheadOf(position)
             : server is { Data: DataDirectoryState.Empty }
-                || (server is { Role: NodeRole.Primary, State: NodeState.Stopped or NodeState.Crashed } && server.Timeline < own.Timeline);
+                || (server is { Role: NodeRole.Primary, IsDown: true } && server.Timeline < own.Timeline);
     }
 
     /// <summary>The other nodes, without those whose data directory belongs to another cluster.</summary>

@@ -85,6 +85,7 @@ internal sealed record SideServerRecord(RestoredServer Server, string Home, IRea
 /// <param name="SystemIdentifier">The system identifier of the restored data.</param>
 /// <param name="ReplacedIdentifier">The system identifier of the replaced data. It differs after a restore into a new cluster.</param>
 internal sealed record RestoreRecord(string Id, string Node, int Timeline, string SystemIdentifier, string ReplacedIdentifier)
+    : IDataReplacement
 {
     /// <summary>The timeline of the replaced data; null when it is of another system, and from 0.2.0.</summary>
     public int? ReplacedTimeline { get; init; }
@@ -103,6 +104,10 @@ internal sealed record RestoreRecord(string Id, string Node, int Timeline, strin
 
     /// <summary>The recovery that has produced the restored data; null from 0.3.0 or earlier.</summary>
     public RecoveryOrder? Order { get; init; }
+
+    string IDataReplacement.Cause => "the cluster was restored from a backup";
+
+    string IDataReplacement.Event => "the restore of the cluster";
 
     /// <summary>True when the server has data from before the restore. It must not run, vote or become the leader.</summary>
     public bool Replaces(PostgresStatus server) => server.SystemIdentifier == SystemIdentifier

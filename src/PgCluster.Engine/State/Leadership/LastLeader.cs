@@ -23,6 +23,9 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
     /// <summary>The position that the required synchronous standbys had replayed. A standby with less lacks acknowledged commits.</summary>
     public Lsn? Replicated { get; init; }
 
+    /// <summary>Where its timeline left the previous one. Null on timeline 1, until it has run as primary, and before 0.4.0.</summary>
+    public TimelineSwitch? Parent { get; init; }
+
     /// <summary>The highest timeline of an earlier leader. WAL that only such a leader wrote may be discarded. Null when unknown.</summary>
     public int? ReplacedTimeline { get; init; }
 

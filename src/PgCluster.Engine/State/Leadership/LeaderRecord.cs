@@ -13,6 +13,9 @@ namespace PgCluster.Engine.State;
 /// </param>
 internal sealed record LeaderRecord(string Node, int Timeline, string Term, string? YieldsTo = null)
 {
+    /// <summary>The shutdown checkpoint while the leader yields. Null before 0.4.0, where only the step "prove" verifies it.</summary>
+    public Lsn? Checkpoint { get; init; }
+
     /// <summary>Serializes the record for etcd.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.LeaderRecord);
 

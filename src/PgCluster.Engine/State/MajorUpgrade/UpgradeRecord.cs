@@ -26,6 +26,7 @@ internal static class UpgradePhases
 /// <param name="Node">The node that is to become the leader when the hold ends.</param>
 /// <param name="Term">The term of the leader that was stopped. The id of the poolers' pause follows from it.</param>
 internal sealed record UpgradeRecord(string Id, string Phase, int From, int To, string OldIdentifier, string Node, string Term)
+    : IDataReplacement
 {
     /// <summary>
     /// The create revision of the cluster lock under which the servers are stopped; null otherwise. No node may become the leader until
@@ -61,6 +62,21 @@ internal sealed record UpgradeRecord(string Id, string Phase, int From, int To, 
     [JsonIgnore]
     public IEnumerable<string> ReplacedIdentifiers =>
         new[] { OldIdentifier, Cutover?.Data.SystemIdentifier }.OfType<string>().Union(EarlierIdentifiers ?? []).Except([Identifier]);
+
+    string IDataReplacement.Cause => "the cluster has changed its major version";
+
+    string IDataReplacement.Event => $"the cluster changed to PostgreSQL {(RunsNewVersion ? To : From)}";
+
+    bool IDataReplacement.RestartsTimelines => true;
+
+    string? IDataReplacement.LeaseObstacle => Hold is null ? null : "a major upgrade is in progress";
+
+    Reservation? IDataReplacement.Reservation => RollbackNode is { } node && KeepsOldVersionOn(node)
+        ? new(node, $"keeps PostgreSQL {From} for a rollback of the major upgrade", "Complete-PgClusterUpgrade")
+        : null;
+
+    /// <summary>A former primary may have commits that no other node has, and so may every node after an operator's rollback.</summary>
+    public bool NeedsCopyOf(NodeRole role) => role == NodeRole.Primary || Node == RollbackNode;
 
     /// <summary>True when the server has the data of a version that the cluster has left. It must not run, vote or lead.</summary>
     public bool Replaces(PostgresStatus? server) => ReplacedIdentifiers.Contains(server?.SystemIdentifier);

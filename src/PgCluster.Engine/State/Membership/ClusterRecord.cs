@@ -34,11 +34,15 @@ internal sealed record ClusterRecord(string SystemIdentifier, string Name, DateT
     public string? Replaces { get; init; }
 
     /// <summary>
-    /// The identity that an agent acts on. It keeps the one that it knows when etcd loses the key or another cluster is initialized under
-    /// the same key, and changes it only for an operator's replacement.
+    /// The identity that an agent acts on. It keeps the one that it knows when etcd loses the key, or another cluster is
+    /// initialized under the same key. It changes it only for an operator's replacement.
     /// </summary>
     public static ClusterRecord? InForce(ClusterRecord? known, ClusterRecord? stored) =>
         stored is not null && (stored.Replaces is not null || known?.IsForeign(stored.SystemIdentifier) != true) ? stored : known;
+
+    /// <summary>True when this identity has replaced the other one. An initialization since then is newer in any incarnation.</summary>
+    public bool Succeeds(ClusterRecord? other) =>
+        Incarnation > other?.Incarnation && IsForeign(other.SystemIdentifier) && InitializedAt >= other.InitializedAt;
 
     /// <summary>True when that system identifier is known and not this cluster's.</summary>
     public bool IsForeign(string? systemIdentifier) => systemIdentifier is not null && systemIdentifier != SystemIdentifier;

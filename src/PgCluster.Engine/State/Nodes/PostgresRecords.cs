@@ -58,6 +58,15 @@ internal sealed partial record PostgresStatus
     /// <summary>True when the agent finds no postmaster, but the node's port accepts connections.</summary>
     public bool PortTaken { get; init; }
 
+    /// <summary>True when no server runs, whatever the data directory contains.</summary>
+    [JsonIgnore]
+    public bool IsDown =>
+        this is { State: NodeState.Stopped or NodeState.Crashed } or { State: NodeState.Unknown, PostmasterPid: 0, PortTaken: false };
+
+    /// <summary>True when the data directory has no database cluster, even if a server still runs on it.</summary>
+    [JsonIgnore]
+    public bool HasLostData => Data is DataDirectoryState.Empty or DataDirectoryState.Other;
+
     /// <summary>True while the postmaster is shutting down.</summary>
     public bool ShuttingDown { get; init; }
 

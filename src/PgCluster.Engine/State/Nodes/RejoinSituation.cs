@@ -20,6 +20,9 @@ internal sealed record RejoinNode
     /// <summary>False when there is no data directory that PostgreSQL could start from.</summary>
     public bool HasData { get; init; } = true;
 
+    /// <summary>True when the data directory has files, but no usable pg_control.</summary>
+    public bool IsDamaged { get; init; }
+
     /// <summary>System identifier of its data directory.</summary>
     public string SystemIdentifier { get; init; } = "";
 

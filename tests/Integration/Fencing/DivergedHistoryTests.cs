@@ -6,9 +6,9 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Fencing;
 
-/// <summary>An operator promotes pg02 while its agent is stopped. The leader, pg01, continues to commit.</summary>
+/// <summary>A node's history leaves the leader's, for example because an operator promotes it while its agent is stopped.</summary>
 [Trait("Run", "all")]
-public sealed class ManualPromotionTests
+public sealed class DivergedHistoryTests
 {
     private static CancellationToken Token => ClusterLab.Token;
 
@@ -46,10 +46,40 @@ public sealed class ManualPromotionTests
         Assert.Equal(lab.PortOf("pg02"), await lab.WriteThroughAsync("app"));
     }
 
+    [Fact]
+    public async Task A_standby_that_has_replayed_more_than_the_new_primary_is_rewound_automatically()
+    {
+        await using var lab = await PrivateLab.StartAsync();
+        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(new SetNodeRequest { Name = "pg03", NoSync = true }, Token));
+        await UntilOnlySynchronousAsync("pg02");
+        using (await lab.StopReplicationAsync("pg02"))
+        {
+            await lab.SqlAsync("pg01", "SET LOCAL synchronous_commit = local; CREATE TABLE abandoned AS SELECT generate_series(1, 50000)");
+            await Poll.UntilAsync("pg03 has the table", HasTableAsync);
+            await lab.PowerOffAsync("pg01", "pg03");
+        }
+
+        await lab.UntilReplacedAsync("pg01");
+        await lab.PowerOnAsync("pg01");
+        await UntilOnlySynchronousAsync("pg01");
+        var before = await lab.Cluster.GetHistoryAsync(Token);
+        await lab.PowerOnAsync("pg03");
+
+        await lab.UntilRecordedAsync(before, "rejoin", "pg03: its WAL has diverged");
+        Assert.False(await HasTableAsync());
+
+        async Task<bool> HasTableAsync() => await lab.SqlAsync("pg03", "SELECT to_regclass('abandoned') IS NOT NULL") == "True";
+
+        Task UntilOnlySynchronousAsync(string node) => Poll.UntilAsync(
+            $"only {node} is synchronous",
+            async () => await lab.Store.GetSynchronousAsync(Token) is { Previous: null, Standbys: [var only] } && only == node);
+    }
+
     private static async Task ForkAsync(PrivateLab lab)
     {
         await lab.KillAsync("agent-pg02");
         await lab.RunAsync("pg_ctl", "promote", "-D", lab.DataOf("pg02"));
+        await lab.UntilCheckAsync("OnePrimary", CheckStatus.Warning, "pg02");
         await lab.StartAgainAsync("agent-pg02");
         await Poll.UntilAsync(
             "the agent has stopped pg02", async () => (await lab.Store.GetReportsAsync(Token)).Any(report => report.Postgres.Deposed));

@@ -1,0 +1,102 @@
+using PgCluster.Tests.Simulation.Cluster;
+
+namespace PgCluster.Tests.Simulation.Faults;
+
+/// <summary>What an operator does to a server with pg_ctl or rm, outside maintenance mode.</summary>
+internal static class ManualInterventions
+{
+    public static IEnumerable<Fault> All =>
+    [
+        Fault.Sequence("standby-promoted-manually", scene => PromoteAsync(scene, "postmaster-killed", "power-cut", "host-lost"))
+            with { DestroysState = true },
+        new("server-stopped-manually", StopAndStartAsync) { OnlyAlone = true },
+        new("control-file-deleted", DeleteControlFileAsync) { OnlyAlone = true, DestroysState = true, Outage = Seconds(9) },
+    ];
+
+    public static IEnumerable<Regression> Scenarios =>
+    [
+        new(
+            ClusterSetup.Shipped(2),
+            new("standby-promoted-manually-and-primary-lost", scene => PromoteAsync(scene, "host-lost")) { DestroysState = true }),
+        new(ClusterSetup.Shipped(), new("failover-beside-a-manually-promoted-node", FailOverBesideForkAsync) { DestroysState = true }),
+        new(ClusterSetup.Shipped(), Catalogue.Named("control-file-deleted")) { IsDrill = true },
+        new(WithAsynchronousThird(ClusterSetup.Shipped()), new("asynchronous-standby-is-ahead-of-the-new-primary", ReturnAheadAsync)),
+    ];
+
+    private static ClusterSetup WithAsynchronousThird(ClusterSetup setup) =>
+        setup with { Config = setup.Config with { Nodes = [.. setup.Config.Nodes.Select(n => n with { NoSync = n.Name == "pg3" })] } };
+
+    private static async Task PromoteAsync(Scene scene, params string[] laterFaults)
+    {
+        await ForkAsync(scene, scene.Dice.Pick([.. scene.Others]));
+        await scene.WhileAsync(scene.Dice.Pick(laterFaults), scene.HoldAsync);
+    }
+
+    /// <summary>The successor's timeline gets the number of the abandoned one, which has more WAL when the successor restarts.</summary>
+    private static async Task FailOverBesideForkAsync(Scene scene)
+    {
+        var (successor, fork) = (scene.Cluster["pg2"], scene.Cluster["pg3"]);
+        await ForkAsync(scene, fork);
+        var files = fork.Server.Files;
+        files.Wal = files.Checkpoint = Enumerable.Range(0, 2000).Aggregate(files.Wal, (wal, _) => wal.AddCheckpoint());
+        await HostFaults.WhileOffAsync(scene.Victim, async () =>
+        {
+            await ExpectWritesAsync();
+            await scene.WaitAsync(Seconds(20), Seconds(21));
+            successor.Server.Kill("by the fault");
+            await ExpectWritesAsync();
+        });
+
+        async Task ExpectWritesAsync()
+        {
+            if (!await scene.World.UntilAsync(() => successor.Server.AcceptsWrites, Seconds(60)))
+            {
+                scene.World.Fail($"the abandoned timeline of {fork.Name} keeps {successor.Name} from being the primary");
+            }
+        }
+    }
+
+    /// <summary>Promotes a standby while its agent is down. The primary continues, and records its later WAL.</summary>
+    private static async Task ForkAsync(Scene scene, Node standby)
+    {
+        standby.Agent!.Process.Kill();
+        standby.Server.Postmaster!.IsRogue = true;
+        standby.Server.Postmaster.Promote(leastTimeline: 0);
+        await scene.WaitAsync(Seconds(4), Seconds(5));
+        standby.StartAgent();
+        await scene.WaitAsync(Seconds(30), Seconds(35));
+    }
+
+    private static async Task StopAndStartAsync(Scene scene)
+    {
+        var server = scene.Victim.Server;
+        server.Postmaster?.Shutdown();
+        await scene.UntilAsync(() => server.Postmaster is null);
+        await (scene.Dice.Chance(0.5) ? scene.HoldAsync() : Task.CompletedTask);
+        _ = server.Postmaster ?? server.Spawn();
+    }
+
+    /// <summary>PostgreSQL exits at its next checkpoint. The operator later moves the damaged directory away.</summary>
+    private static async Task DeleteControlFileAsync(Scene scene)
+    {
+        var server = scene.Victim.Server;
+        server.Files.IsDisabled = true;
+        server.Kill("pg_control is missing");
+        await scene.HoldAsync();
+        await HostFaults.WhileOffAsync(scene.Victim, () => Task.FromResult(server.Disk.Files = null));
+    }
+
+    /// <summary>pg3 returns only when etcd no longer records the position at which the promotion ended the old timeline.</summary>
+    private static async Task ReturnAheadAsync(Scene scene)
+    {
+        var (successor, ahead) = (scene.Cluster["pg2"], scene.Cluster["pg3"]);
+        successor.Server.Lag = Seconds(5);
+        await scene.WaitAsync(Seconds(1), Seconds(2));
+        await HostFaults.WhileOffAsync(ahead, async () =>
+        {
+            successor.Server.Lag = TimeSpan.Zero;
+            await HostFaults.WhileOffAsync(scene.Victim, () => scene.UntilAsync(() => successor.Server.AcceptsWrites));
+            await scene.HoldAsync();
+        });
+    }
+}
