@@ -2,6 +2,7 @@ using System.Diagnostics;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,4 +1,5 @@
 using PgCluster.Bench.Hosts;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Bench.Faults;

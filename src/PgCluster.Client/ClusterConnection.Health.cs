@@ -1,5 +1,6 @@
 using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Engine;
 using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
@@ -119,13 +120,12 @@ internal sealed partial class ClusterConnection
         await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings, certificates);
         var view = await viewing;
         var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)) : null;
-        var backups = BackupCheckup.RunAsync(site.Scope, view, cancellationToken);
+        var features = Task.WhenAll(FeatureList.All.Select(feature => feature.CheckAsync(site.Scope, view, cancellationToken)));
         var waits = Activity.CheckAsync(view.Nodes.Select(n => n.Node), [.. view.Poolers.Select(p => p.Pooler)], cancellationToken);
         var roles = view.Store.HasQuorum && _store is EtcdStore own
             ? EtcdRolesCheck.RunAsync(own.Client, view.Store, cancellationToken)
             : null;
         var logins = diagnostics.CheckPoolerLoginsAsync(view, cancellationToken);
-        var access = AccessBypassCheckup.RunAsync(site.Scope, view, cancellationToken);
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
         var (servers, unread) = await settings;
         var hosts = PoolerAccess.Hosts(site.Config, view.Poolers.Select(p => p.Pooler), servers.Values.SelectMany(s => s.Access ?? []));
@@ -148,7 +148,7 @@ internal sealed partial class ClusterConnection
         });
         return RootCauses.Arrange(
         [
-            .. checks, .. await waits, .. await access, .. roles is null ? [] : await roles, .. await logins, .. await backups,
+            .. checks, .. await waits, .. roles is null ? [] : await roles, .. await logins, .. (await features).SelectMany(found => found),
             .. await certificates,
         ]);
     }

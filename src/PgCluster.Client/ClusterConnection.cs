@@ -201,8 +201,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     {
         var config = (await _sites.NowAsync(cancellationToken)).Config;
         var state = await ClusterState.ReadAsync(_store, config, cancellationToken);
-        return UpgradeCheckup.Protect(state.Upgrade, [Named(node)]).FirstOrDefault() is { } kept
-            ? throw new PgClusterException(kept.Reason, kept.Evidence) { Target = node, Remedy = kept.Remedy }
+        return Reservation.Of(Named(node), state.Replacements) is { } reserved
+            ? throw reserved.ToException()
             : await NodeSuspensions.ResumeAsync(_store, config, Named(node), actor, _time, cancellationToken);
     }
 

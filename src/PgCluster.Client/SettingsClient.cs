@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rules;

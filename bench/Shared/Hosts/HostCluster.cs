@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 using PgCluster.Playground;

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Daemons;

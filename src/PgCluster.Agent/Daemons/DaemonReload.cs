@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Daemons;

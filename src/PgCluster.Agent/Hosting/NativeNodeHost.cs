@@ -75,7 +75,7 @@ internal sealed partial class NativeNodeHost(
             self, membership, parts.Server, new DataDirectory(self.Name, self.DataDirectory), store, services.Peers, services.Consensus,
             parts.Guard,
             time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName,
-            RoleHookProgram.Of(config.Roles, time), parts.Server.Backups, parts.Work);
+            RoleHookProgram.Of(config.Roles, time), parts.Work);
         var cluster = new ClusterScope(store, services.Peers, config, time, NativeManager.Instance);
         var handover = new DrainOnStop(self.Name, cluster, logs.CreateLogger<DrainOnStop>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
@@ -118,7 +118,7 @@ internal sealed partial class NativeNodeHost(
             return false;
         }
 
-        parts.Work.Recovery.Disown();
+        parts.Work.Disown();
         await node.RenewUntilReplacedAsync();
         return true;
     }

@@ -126,6 +126,12 @@ internal abstract class AgentContext(
         return new Entered(_gate);
     }
 
+    /// <summary>A loop for the <see cref="LoopRunner"/> that passes on the changes of a key.</summary>
+    public (string, Func<CancellationToken, Task>) Watch(string key, Action<StoreEvent> seen, bool isPrefix = false) => (
+        $"watch of {key}",
+        stop => new KeyLoop(Store, key, isPrefix, Config.Agent.KeyRetryInterval, Time, LogFailure)
+            .RunAsync(seen, stop));
+
     /// <summary>Starts the next round immediately.</summary>
     public void Wake() => _wake.TrySetResult();
 

@@ -24,8 +24,7 @@ internal abstract class AgentLoop
     /// <summary>The last leader and its WAL position, as last read; null if unknown, or if the agents do not elect leaders.</summary>
     public virtual LastLeader? LastLeader => null;
 
-    /// <inheritdoc cref="LongWork.BackupStatus"/>
-    public virtual BackupStatus? BackupStatus => null;
+    public virtual IReadOnlyList<NodeDuty> Duties => [];
 
     /// <summary>The time since the main loop last began a round; zero before the first.</summary>
     public TimeSpan SinceRound => _roundAt is { } at ? Node.Time.GetElapsedTime(at) : TimeSpan.Zero;
@@ -96,12 +95,6 @@ internal abstract class AgentLoop
             await Node.WaitAsync(UntilNextRound, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
-
-    /// <summary>A loop for the <see cref="LoopRunner"/> that passes on the changes of a key.</summary>
-    private protected (string, Func<CancellationToken, Task>) Watch(string key, Action<StoreEvent> seen, bool isPrefix = false) => (
-        $"watch of {key}",
-        stop => new KeyLoop(Node.Store, key, isPrefix, Node.Config.Agent.KeyRetryInterval, Node.Time, Node.LogFailure)
-            .RunAsync(seen, stop));
 
     /// <summary>False if <paramref name="what"/> is the same as in the previous call. Used to avoid repeated log lines.</summary>
     private protected bool IsNews(string what) => Interlocked.Exchange(ref _lastLogged, what) != what;

@@ -12,11 +12,6 @@ internal sealed class NodeActions(
     private readonly NodeSlots _slots = new(node);
     private readonly NodeAdvice _advice = new(node);
     private readonly NodeRelease _release = new(node);
-    private readonly UpgradeActions _upgrade = new(node);
-
-    // Until failover.pause_expiry has passed, the command that created the redirect may still hold a pause.
-    private readonly RedirectSettler _redirects =
-        new(node.Server, node.Store, node.Config.Failover.PauseExpiry, node.Time, node.Logger, node.Config.Nodes);
 
     /// <param name="state">The etcd state that this round has read.</param>
     public async Task RunAsync(NodeAction action, NodeSituation situation, ClusterState state, CancellationToken cancellationToken)
@@ -30,7 +25,7 @@ internal sealed class NodeActions(
         {
             failover.OnPrimaryServes(server);
             await leader.RecordProgressAsync(server, state, situation.OperationRuns, cancellationToken);
-            await _redirects.ReconcileAsync(state, cancellationToken);
+            await node.EachDutyAsync(duty => duty.LeadAsync(state, cancellationToken));
             var withAllStandbys = node.Config.Nodes.Any(n => n.Cascades)
                 ? (await node.ReadCascadeAsync(node.Self.Name, cancellationToken)).WithIndirectStandbys(server)
                 : server;
@@ -52,7 +47,7 @@ internal sealed class NodeActions(
             case NodeAction.Start:
                 start.AsStandby(cancellationToken);
                 break;
-            case NodeAction.StartRestore:
+            case NodeAction.StartRecovery:
                 start.AsPrimary(null, cancellationToken);
                 break;
             case NodeAction.CancelJob:
@@ -102,30 +97,10 @@ internal sealed class NodeActions(
                 await stepDown.RunAsync("PostgreSQL was started read-only after this node had lost the leader lease");
                 break;
             case NodeAction.StopReplaced:
-                await stepDown.RunAsync("the cluster was restored from a backup");
+                await stepDown.RunAsync(situation.Step!.Detail);
                 break;
-            case NodeAction.InstallRestore:
-                node.Intend(i => i.Stop());
-                node.Jobs.Start(JobKinds.Restore, null, (_, token) => InstallRestoreAsync(situation, token), cancellationToken);
-                break;
-            case NodeAction.StopOtherVersion:
-                await stepDown.RunAsync("the cluster has changed its major version");
-                break;
-            case NodeAction.EndUpgradeHold:
-                await _upgrade.EndHoldAsync(state, cancellationToken);
-                break;
-            case NodeAction.InstallUpgrade:
-                _upgrade.Install(state, cancellationToken);
-                break;
-            case NodeAction.KeepOldVersion:
-                _upgrade.Keep(state, cancellationToken);
-                break;
-            case NodeAction.UndoUpgrade:
-                start.ForgetFailures();
-                _upgrade.Undo(cancellationToken);
-                break;
-            case NodeAction.RollBackUpgrade:
-                await _upgrade.RollBackAsync(state, situation.LastLeader!.Left!, cancellationToken);
+            case NodeAction.ChangeFiles or NodeAction.ChangeRecords:
+                await node.EachDutyAsync(duty => duty.ActAsync(situation, state, cancellationToken));
                 break;
             case NodeAction.FenceOutdated:
                 node.Rejoin.NoteRewrittenWal();
@@ -166,15 +141,5 @@ internal sealed class NodeActions(
                 await election.ReportIfBlockedAsync(state, cancellationToken);
                 break;
         }
-    }
-
-    private async Task InstallRestoreAsync(NodeSituation situation, CancellationToken cancellationToken)
-    {
-        if (situation.LastLeader?.Node != situation.Self)
-        {
-            await new WalCollector(node).CollectReplacedAsync(cancellationToken);
-        }
-
-        await node.Backups.Restore.InstallAsync(situation.Restore!.Id, cancellationToken);
     }
 }

@@ -73,7 +73,7 @@ internal sealed class NodeContext : AgentContext
     /// <summary>See <see cref="ClusterState.Policy"/>; as last read.</summary>
     public IReadOnlyDictionary<string, string>? Policy { get; private set; }
 
-    /// <summary>The time since a probe last found that the server may be serving clients, or is being restored.</summary>
+    /// <summary>The time since a probe last found that the server may be serving clients, or has recovery.signal.</summary>
     public TimeSpan Downtime => Time.GetElapsedTime(_servedAt);
 
     public LongWork Work { get; }
@@ -124,31 +124,14 @@ internal sealed class NodeContext : AgentContext
     /// <summary>The failover time in effect while this node is the leader.</summary>
     public FailoverTime? FailoverTime { get; set; }
 
-    /// <summary>The state of the managed settings; null while the cluster has none.</summary>
-    public SettingsStatus? Settings { get; private set; }
-
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the agent has no repository.</exception>
-    [AllowNull]
-    public BackupPorts Backups
-    {
-        get => field ?? throw new PgClusterException(Reason.InvalidConfiguration, $"the agent of {Self.Name} has no backup repository")
-        {
-            Target = Self.Name, Remedy = "set backup.repository in the configuration of every node, and reload the agents",
-        };
-        init;
-    }
-
-    public NodeBackupState BackupState => Work.BackupState;
-
-    public bool OnlyReadsRepository => StanzaRule.IsOnlyRead(Config, Restore) || BackupState.OtherOwner is not null;
-
     internal override ServingWatch Serving => Work.Serving;
 
-    /// <summary>The last restore of the cluster, as last read; null when there was none.</summary>
-    public RestoreRecord? Restore { get; private set; }
+    /// <summary>The etcd state that the last round read; null before the first round.</summary>
+    public ClusterState? State { get; private set; }
 
-    /// <summary>The current or last major upgrade, as last read; null when there was none.</summary>
-    public UpgradeRecord? Upgrade { get; private set; }
+    public bool IsClusterSuspended => State?.IsSuspended == true;
+
+    public NodeDuty[] Duties { get; set; } = [];
 
     /// <summary>The timestamp since which there has been no leader; 0 while there is one.</summary>
     public long LeaderlessSince { get; private set; }
@@ -156,7 +139,7 @@ internal sealed class NodeContext : AgentContext
     /// <summary>See <see cref="CrashRule.ElectionGracePeriod"/>.</summary>
     public bool ElectionIsOverdue => LeaderlessSince != 0 && Time.GetElapsedTime(LeaderlessSince) > CrashRule.ElectionGracePeriod(Config);
 
-    /// <summary>Takes the cluster's identity, restore and policy from a round's read of etcd.</summary>
+    /// <summary>Takes the cluster's identity and policy from a round's read of etcd.</summary>
     public void Observe(ClusterState state, string? waitsFor)
     {
         var identity = state.IsReleased ? null : ClusterRecord.InForce(Cluster, state.Cluster);
@@ -167,14 +150,22 @@ internal sealed class NodeContext : AgentContext
             Promises.ForgetLeaderPosition();
         }
 
-        // No node may become the leader during a hold, so the wait for an election begins at its end.
-        LeaderlessSince = (Upgrade?.Hold ?? state.Upgrade?.Hold) is null && Upgrade?.Phase == state.Upgrade?.Phase ? LeaderlessSince : 0;
-        Upgrade = state.Upgrade;
-
         Lineage = Lineage.Of(state, Records.IsOutdated) with { Cluster = identity };
-        (Restore, WaitsFor, IsReleased) = (state.Restore, waitsFor, IsReleased && state.IsReleased);
+        (State, WaitsFor, IsReleased) = (state, waitsFor, IsReleased && state.IsReleased);
         ApplyPolicy(state.Policy);
     }
+
+    public T Duty<T>() => Duties.OfType<T>().Single();
+
+    public async Task EachDutyAsync(Func<NodeDuty, Task> call)
+    {
+        foreach (var duty in Duties)
+        {
+            await call(duty);
+        }
+    }
+
+    public void RestartElectionWait() => LeaderlessSince = 0;
 
     /// <param name="report">The leader's report, if another node is the leader.</param>
     public void ObserveLeader(LeaderRecord? leader, NodeReport? report)
@@ -194,8 +185,6 @@ internal sealed class NodeContext : AgentContext
 
     public void NoteClusterReleased() => IsReleased = true;
 
-    public void ReportSettings(SettingsStatus? status) => Settings = status;
-
     public void ApplyPolicy(IReadOnlyDictionary<string, string>? policy) =>
         (Policy, Config) = (policy, ClusterPolicy.Apply(policy, _membership.Config));
 
@@ -208,14 +197,6 @@ internal sealed class NodeContext : AgentContext
         var known = Cluster;
         var state = (await Records.ReadAsync(() => ClusterState.ReadAsync(Store, Config, moreKeys, cancellationToken))).WithIdentity(known);
         return Records.IsOutdated ? state.WithPolicy(Policy) : state;
-    }
-
-    public async Task<bool> StoreAnswersAsync(TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        using var limit = new TimeLimit(timeout, Time, cancellationToken);
-        Task read = Store.GetAsync(StoreKeys.Leader, limit.Token);
-        await read.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return read.IsCompletedSuccessfully;
     }
 
     public async Task<(PostgresStatus Server, ClusterState State)> ProbeAndReadAsync(CancellationToken cancellationToken)
@@ -294,7 +275,9 @@ internal sealed class NodeContext : AgentContext
 
     public override void LogUnexpectedError(Exception error) => NodeLog.Defect(Logger, error);
 
-    public override NodeReport Describe(PostgresStatus status) => base.Describe(Standing.Describe(status, Rejoin.LastFailure)) with
+    public override NodeReport Describe(PostgresStatus status) => Duties.Aggregate(DescribeCore(status), (report, duty) => duty.AddTo(report));
+
+    private NodeReport DescribeCore(PostgresStatus status) => base.Describe(Standing.Describe(status, Rejoin.LastFailure)) with
     {
         FoundRunning = FoundRunning == true,
         IsReleased = IsReleased ? true : null,
@@ -310,8 +293,6 @@ internal sealed class NodeContext : AgentContext
         FilePolicy = FilePolicy,
         FailoverTime = Lease is { IsHeld: true, Enforced: true } ? FailoverTime : null,
         Job = Jobs.Current?.Info,
-        Settings = Settings,
-        Backup = Config.Backup.IsEnabled ? BackupState with { IsReadOnly = OnlyReadsRepository ? true : null } : null,
     };
 
     /// <summary>True if the cluster still has the members that this agent started with.</summary>
@@ -329,8 +310,10 @@ internal sealed class NodeContext : AgentContext
     }
 
     /// <summary>The state that is passed on when the agent is reloaded or handed off.</summary>
-    public NodeMemory Memory => Work.Recovery.AddTo(Promises.AddTo(Records.AddTo(
-        new(Intent.Starting, Intent.StoppedByAgent, FoundRunning, Cluster, LeaderlessSince, Rejoin.StrandedSince) { Policy = Policy })));
+    public NodeMemory Memory => Duties.Aggregate(
+        Promises.AddTo(Records.AddTo(
+            new(Intent.Starting, Intent.StoppedByAgent, FoundRunning, Cluster, LeaderlessSince, Rejoin.StrandedSince) { Policy = Policy })),
+        (memory, duty) => duty.AddTo(memory));
 
     public void ContinueFrom(NodeMemory? memory)
     {
@@ -342,7 +325,7 @@ internal sealed class NodeContext : AgentContext
                 (Intent.Inherit(memory), memory.FoundRunning, Lineage with { Cluster = memory.Cluster }, memory.LeaderlessSince);
             Rejoin.ContinueFrom(memory);
             Records.ContinueFrom(memory);
-            Work.Recovery.ContinueFrom(memory);
+            Array.ForEach(Duties, duty => duty.ContinueFrom(memory));
             ApplyPolicy(memory.Policy);
         }
     }

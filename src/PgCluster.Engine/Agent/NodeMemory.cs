@@ -12,7 +12,7 @@ namespace PgCluster.Engine.Agent;
 /// share.
 /// </param>
 /// <param name="StrandedSince">The timestamp since which this standby has not been streaming; 0 while it streams.</param>
-internal sealed record NodeMemory(
+internal sealed partial record NodeMemory(
     bool Starting, bool StoppedByAgent, bool? FoundRunning, ClusterRecord? Cluster, long LeaderlessSince, long StrandedSince)
 {
     /// <summary>The term that gets a promise. Without it, a reload during an outage of etcd would stop the primary.</summary>
@@ -29,11 +29,6 @@ internal sealed record NodeMemory(
 
     /// <inheritdoc cref="NodeContext.Policy"/>
     public IReadOnlyDictionary<string, string>? Policy { get; init; }
-
-    /// <summary>The last recovery, whose result a client may not have read yet.</summary>
-    public RecoveryState? Recovery { get; init; }
-
-    public SideServerRecord? SideServer { get; init; }
 
     /// <inheritdoc cref="RecordAge.Latest"/>
     public StoreEntry? LatestRecord { get; init; }

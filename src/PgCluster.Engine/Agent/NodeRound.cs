@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Agent;
 /// <summary>One round of the main loop: probe, report, read etcd, ask <see cref="NodeRule"/>, act.</summary>
 internal sealed class NodeRound(
     NodeContext node, SituationTracker tracker, NodeActions actions, AutomaticFailover failover, LeaderWatch watch, ServerStart start,
-    ReadOnlyFallback readOnly, SettingsLoop settings)
+    ReadOnlyFallback readOnly)
 {
     // standby.signal is written only once per stop, so that an operator can remove it to run pg_rewind manually.
     private bool _isMarkedDeposed;
@@ -73,7 +73,7 @@ internal sealed class NodeRound(
         {
             node.Failed(e);
             if (starting && !hasReported && job is null && node.WaitsFor is null && NodeRule.StartsWithoutStore(node.Status, node.Cluster)
-                && node.Server.Upgrade.Files?.BlocksStart != true)
+                && !node.Duties.Any(duty => duty.NeedsStoreToStart))
             {
                 start.AsStandby(cancellationToken);
             }
@@ -103,7 +103,7 @@ internal sealed class NodeRound(
             return false;
         }
 
-        await actions.RunAsync(NodeAction.Elect, situation, tracker.State!, cancellationToken);
+        await actions.RunAsync(NodeAction.Elect, situation, node.State!, cancellationToken);
         return true;
     }
 
@@ -132,10 +132,8 @@ internal sealed class NodeRound(
 
     private async Task<NodeSituation> ObserveAsync(PostgresStatus status, NodeJob? job, CancellationToken cancellationToken)
     {
-        var reading = await SituationReader.ReadAsync(node, tracker.State?.Leader?.Node, cancellationToken);
-        var situation = await tracker.UpdateAsync(status, job, reading, cancellationToken);
-        settings.Observe(tracker.State!);
-        return situation;
+        var reading = await SituationReader.ReadAsync(node, node.State?.Leader?.Node, cancellationToken);
+        return await tracker.UpdateAsync(status, job, reading, cancellationToken);
     }
 
     private async Task<bool> DecideAndActAsync(NodeSituation situation, CancellationToken cancellationToken)
@@ -155,7 +153,7 @@ internal sealed class NodeRound(
             return false;
         }
 
-        await actions.RunAsync(action, situation, tracker.State!, cancellationToken);
+        await actions.RunAsync(action, situation, node.State!, cancellationToken);
         _hasActed = true;
         return action != NodeAction.Wait;
     }

@@ -29,7 +29,6 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private readonly NodeRound _round;
     private readonly RoleWatch _roleWatch = new();
     private readonly RoleLoop _roles;
-    private readonly SettingsLoop _settings;
     private readonly CancellationTokenSource _stopping = new();
     private Task _rounds = Task.CompletedTask;
 
@@ -41,22 +40,18 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
         IClusterPeers peers,
         HealthWatch consensus, ISoftwareWatchdog guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine,
-        IRoleHook? hook = null, BackupPorts? backups = null, LongWork? work = null)
+        IRoleHook? hook = null, LongWork? work = null)
     {
         var config = membership.Config;
         _node = new NodeContext(
-            self, membership, server, directory, store, peers, work ?? new(), consensus, guard, time, logger, version, machine)
-        {
-            Backups = backups,
-        };
-        _node.Work.Attach(_node);
+            self, membership, server, directory, store, peers, work ?? new(), consensus, guard, time, logger, version, machine);
         _roles = new RoleLoop(_node, _roleWatch, hook);
         var synchronous = new SynchronousStandbyLoop(_node, _roleWatch.IsVoter, time, logger);
         var (check, fitness, rejoin) = (new PrimaryStartCheck(_node, directory), new LeaderFitness(_node), new NodeRejoin(_node));
         var stepDown = new NodeStepDown(_node);
         var start = new ServerStart(_node, stepDown);
         var (voter, failsafe) = (new NodeVoter(_node), new NodeFailsafe(_node));
-        var acquisition = new LeaseAcquisition(_node, stepDown, voter);
+        var acquisition = new LeaseAcquisition(_node, stepDown);
         var election = new NodeElection(_node, voter);
         var leader = new NodeLeader(_node, acquisition, synchronous, check, stepDown, start);
         var recovery = new PrimaryRecovery(_node, leader, stepDown, start, check);
@@ -70,34 +65,27 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         _situation = new SituationTracker(_node, fitness, _standbyLease, _failover);
         _leaderWatch = new LeaderWatch(_node, voter);
         Commands = new NodeCommands(_node, leader, start, voter, promotion, failsafe, rejoin, _roles, _stopping.Token);
-        Upgrades = new UpgradeCommands(_node, stepDown);
+        _node.Duties = [.. FeatureList.All.Select(feature => feature.CreateDuty(_node, stepDown, start)).OfType<NodeDuty>()];
+        _node.Work.Attach(_node);
         var actions = new NodeActions(
             _node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
-        _settings = new SettingsLoop(_node, new LimitRestart(_node, start, () => IsClusterSuspended));
-        _round = new NodeRound(
-            _node, _situation, actions, _failover, _leaderWatch, start, new ReadOnlyFallback(_node, stepDown), _settings);
+        _round = new NodeRound(_node, _situation, actions, _failover, _leaderWatch, start, new ReadOnlyFallback(_node, stepDown));
     }
 
     public override NodeCommands Commands { get; }
 
     public ILeaseGrantor Grantor => _grant;
 
-    public ISettingsAgent Settings => new SettingsCommands(_node);
-
-    public IUpgradeAgent Upgrades { get; }
-
-    public IBackupAgent Backups => new BackupCommands(_node, _node.Work.Recovery);
+    public override IReadOnlyList<NodeDuty> Duties => _node.Duties;
 
     /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
     public NodeMemory Memory => _node.Memory with { Grant = _grant.Irrevocable };
 
-    public override BackupStatus? BackupStatus => _node.Work.BackupStatus;
-
-    public bool IsClusterSuspended => _situation.State?.IsSuspended == true;
+    public bool IsClusterSuspended => _node.IsClusterSuspended;
 
     public NodeShutdown Shutdown => new(_node, _failover);
 
-    public override LastLeader? LastLeader => _situation.State?.LastLeader;
+    public override LastLeader? LastLeader => _node.State?.LastLeader;
 
     private protected override AgentContext Node => _node;
 
@@ -128,21 +116,19 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         var token = linked.Token;
         var watching = _node.Loops.RunAsync(
             [
-                Watch(StoreKeys.Leader, seen => _leaderWatch.OnLeaderKey(seen, token)),
-                Watch(_node.Keys.Primary, _leaderWatch.OnPrimaryKey),
-                Watch(StoreKeys.Cluster, _ => _node.Wake()),
-                Watch(StoreKeys.Members, _ => _situation.MembersChanged(), isPrefix: true),
-                Watch(StoreKeys.Roles, _roleWatch.Apply),
+                Node.Watch(StoreKeys.Leader, seen => _leaderWatch.OnLeaderKey(seen, token)),
+                Node.Watch(_node.Keys.Primary, _leaderWatch.OnPrimaryKey),
+                Node.Watch(StoreKeys.Cluster, _ => _node.Wake()),
+                Node.Watch(StoreKeys.Members, _ => _situation.MembersChanged(), isPrefix: true),
+                Node.Watch(StoreKeys.Roles, _roleWatch.Apply),
 
                 // Record heartbeats as they arrive. A round would see them late.
-                Watch(StoreKeys.LeaderHeartbeat, seen => OnHeartbeat(seen.After?.ModRevision ?? 0)),
+                Node.Watch(StoreKeys.LeaderHeartbeat, seen => OnHeartbeat(seen.After?.ModRevision ?? 0)),
                 ("standby lease", _standbyLease.RunAsync), ("lease revocation", _revocation.RunAsync),
                 ("backend crashes", WatchBackendsAsync), ("postmaster exit", WatchProcessAsync),
                 ("pooler connections", _node.Contacts.RunAsync), ("roles", _roles.RunAsync),
-                ("application trial", stop => _node.Serving.RunAsync(_node, () => _situation.State?.Leader?.Node, stop)),
-                ("WAL archive", stop => new ArchiveLoop(_node).RunAsync(stop)),
-                Watch(StoreKeys.Upgrade, _ => _node.Wake()), ("major upgrade", new UpgradeLoop(_node).RunAsync),
-                ("backups", stop => new BackupLoop(_node, _node.Work.Recovery).RunAsync(stop)), ("settings", _settings.RunAsync),
+                ("application trial", stop => _node.Serving.RunAsync(_node, stop)),
+                .. _node.Duties.SelectMany(duty => duty.Loops),
             ],
             token);
 

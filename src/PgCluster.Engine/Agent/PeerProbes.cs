@@ -76,4 +76,25 @@ internal static class PeerProbes
             return await node.Peers.HostAnswersAsync(name, token);
         }
     }
+
+    /// <summary>A server that responds counts as a primary, unless its agent reports that it is read-only.</summary>
+    public static async Task<bool> RunsAsPrimaryAsync(this NodeContext node, string name, CancellationToken cancellationToken)
+    {
+        var timeout = node.Config.Failover.HealthCheckTimeout / 2;
+        var responds = node.PostgresAnswersAsync(name, timeout, cancellationToken);
+        return await node.FindServerAsync(name, timeout, cancellationToken) switch
+        {
+            { Role: NodeRole.Primary, State: NodeState.Running } => true,
+            { Role: NodeRole.Standby } or { Deposed: true } => false,
+            _ => await responds,
+        };
+    }
+
+    public static async Task<bool> StoreAnswersAsync(this NodeContext node, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(timeout, node.Time, cancellationToken);
+        Task read = node.Store.GetAsync(StoreKeys.Leader, limit.Token);
+        await read.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return read.IsCompletedSuccessfully;
+    }
 }

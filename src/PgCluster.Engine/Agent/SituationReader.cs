@@ -7,11 +7,7 @@ namespace PgCluster.Engine.Agent;
 /// <param name="Generation">The <see cref="RecordAge.Generation"/> at which <paramref name="State"/> was read.</param>
 /// <param name="LeaderReport">The leader's report; null if this node is the leader, or there is no leader or no report.</param>
 /// <param name="WaitsFor">See <see cref="NodeContext.WaitsFor"/>.</param>
-internal sealed record StoreReading(ClusterState State, int Generation, NodeReport? LeaderReport, string? WaitsFor)
-{
-    /// <summary>True if a major upgrade has left the cluster without a leader, and the agent that is to take the lease runs.</summary>
-    public bool HasUpgradeAgent { get; init; }
-}
+internal sealed record StoreReading(ClusterState State, int Generation, NodeReport? LeaderReport, string? WaitsFor);
 
 /// <summary>Reads a round's input from etcd.</summary>
 internal static class SituationReader
@@ -20,8 +16,8 @@ internal static class SituationReader
     public static async Task<StoreReading> ReadAsync(NodeContext node, string? lastLeader, CancellationToken cancellationToken)
     {
         var expected = lastLeader == node.Self.Name ? null : lastLeader;
-        var state = await node.ReadStateAsync(
-            expected is null ? [StoreKeys.Settings] : [StoreKeys.Settings, StoreKeys.Nodes + expected], cancellationToken);
+        string[] keys = [.. node.Duties.SelectMany(duty => duty.Keys)];
+        var state = await node.ReadStateAsync(expected is null ? keys : [.. keys, StoreKeys.Nodes + expected], cancellationToken);
         var generation = node.Records.Generation;
         var report = state.Leader is not { Node: var leader } || leader == node.Self.Name ? null
             : leader != expected ? await node.ReportOfAsync(leader, cancellationToken)
@@ -31,10 +27,7 @@ internal static class SituationReader
             : (node.Cluster ?? state.Cluster) is null && state[StoreKeys.LastLeader] is null
             ? FirstStartRule.WhyWait(node.Config, await node.Store.GetReportsAsync(cancellationToken))
             : null;
-        return new(state, generation, report, waitsFor)
-        {
-            HasUpgradeAgent = state is { Leader: null, Upgrade: { Hold: null, IsSettled: false } upgrade }
-                && upgrade.Term == state.LastLeader?.Term && await node.ReportOfAsync(upgrade.Node, cancellationToken) is not null,
-        };
+        await node.EachDutyAsync(duty => duty.ReadAsync(state, cancellationToken));
+        return new(state, generation, report, waitsFor);
     }
 }

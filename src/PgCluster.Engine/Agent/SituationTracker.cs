@@ -10,9 +10,6 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
     // The members are read again whenever their watch reports a change or a gap.
     private volatile bool _membersDue = true;
 
-    /// <summary>The etcd state that the last round read; null before the first round.</summary>
-    public ClusterState? State { get; private set; }
-
     /// <summary>
     /// The time until the leader's silence reaches its next threshold; null if no other node is the leader, or its silence proves nothing.
     /// </summary>
@@ -35,7 +32,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             _membersDue = true;
         }
 
-        var state = State = await node.UpdateSuspensionsAsync(reading.State, cancellationToken);
+        var state = await node.UpdateSuspensionsAsync(reading.State, cancellationToken);
         node.Observe(state, reading.WaitsFor);
         await VerifyMembersAsync(cancellationToken);
         node.Lease.Enforced = CrashRule.AnotherMayBePromoted(node.Config, node.Self) && !state.IsSuspended && !state.IsReleased;
@@ -53,14 +50,12 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         node.Promises.Observe(state, leader);
         standbyLease.Observe(state);
         var unfit = await fitness.JudgeAsync(status, state, cancellationToken);
-        return new NodeSituation(node.Self.Name, status)
+        Array.ForEach(node.Duties, duty => duty.Observe(state));
+        var situation = new NodeSituation(node.Self.Name, status)
         {
             Job = job,
             Cluster = node.Cluster,
-            Restore = state.IsReleased ? null : node.Restore,
-            Upgrade = state.IsReleased ? null : node.Upgrade,
-            UpgradeFiles = state.IsReleased ? null : node.Server.Upgrade.Files,
-            LockRevision = state.Lock?.CreateRevision,
+            Replacements = state.IsReleased ? [] : node.Lineage.Replacements,
             MayInitialize = node.WaitsFor is null,
             Leader = leader,
             HoldsLease = node.Lease.IsHeld,
@@ -81,14 +76,14 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             StoppedByAgent = node.Intent.StoppedByAgent,
             Stranded = node.Rejoin.NeedsInspection(status, leader?.Term, report?.Postgres, node.Config.Failover.FollowTimeout / 3),
             ElectionIsOverdue = node.ElectionIsOverdue,
-            AwaitsUpgradeNode = reading.HasUpgradeAgent
-                && node.Time.GetElapsedTime(node.LeaderlessSince) < UpgradeRule.LeaderGracePeriod(node.Config),
             Unfit = unfit,
             Promised = node.Promises.IsPromised,
             Mode = node.Config.Failover.Mode,
             Suspended = state.IsSuspended,
-            IsKeptStopped = state.SuspendedNodes.GetValueOrDefault(node.Self.Name)?.KeepsStopped == true || node.Work.Recovery.IsInPlace,
+            IsKeptStopped = state.SuspendedNodes.GetValueOrDefault(node.Self.Name)?.KeepsStopped == true
+                || node.Duties.Any(duty => duty.UsesDataDirectory),
         };
+        return situation with { Step = node.Duties.Select(duty => duty.Decide(situation, state)).FirstOrDefault(step => step is not null) };
     }
 
     /// <summary>

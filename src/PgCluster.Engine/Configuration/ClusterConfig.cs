@@ -68,6 +68,10 @@ internal sealed record ClusterConfig
     /// <summary>True when the agents replace a lost primary automatically.</summary>
     public bool HoldsElections => Manager.Has(ManagerCapability.Elections) && Failover.Mode == FailoverMode.Automatic && Nodes.Count > 1;
 
+    /// <summary>The hosts from which the poolers connect. A pooler beside a node may listen on loopback only.</summary>
+    internal IEnumerable<string> PoolerHosts =>
+        Poolers.Select(pooler => Nodes.FirstOrDefault(node => node.Name == pooler.Node)?.Host ?? pooler.Host).Distinct();
+
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, with the names that there are.</exception>
     public NodeConfig Node(string name) => Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
         Reason.NodeNotFound, $"no node is named {name}; the nodes are {string.Join(", ", Nodes.Select(n => n.Name))}") { Target = name };

@@ -104,7 +104,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
             LastLeader = state.LastLeader,
             Lock = state.Lock,
             Policy = state.Policy,
-            Upgrade = state.Upgrade,
+            Replacements = state.Replacements,
         };
         if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
         {
@@ -226,8 +226,6 @@ internal sealed class ClusterObserver(ClusterScope cluster)
                 Report = a.Report,
                 Address = a.Report?.Address,
                 CannotLead = a.Report?.CannotLead,
-                Settings = a.Report?.Settings,
-                Backup = a.Report?.Backup,
                 RecordsAreOutdated = a.Report?.RecordsAreOutdated == true,
                 Manager = a.Report?.Manager,
             };

@@ -59,8 +59,9 @@ internal sealed record ClusterView
     /// <inheritdoc cref="ClusterState.Policy"/>
     public IReadOnlyDictionary<string, string>? Policy { get; init; }
 
-    /// <inheritdoc cref="ClusterState.Upgrade"/>
-    public UpgradeRecord? Upgrade { get; init; }
+    public IReadOnlyList<IDataReplacement> Replacements { get; init; } = [];
+
+    public Reservation? ReservationOf(string node) => Reservation.Of(node, Replacements);
 
     /// <summary>The holder of the leader lease; null when there is no leader.</summary>
     public LeaderRecord? Leader { get; init; }
@@ -104,12 +105,6 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
 
     /// <summary>The agent's reason why this node must not become the leader; null when it is eligible.</summary>
     public string? CannotLead { get; init; }
-
-    /// <summary>See <see cref="NodeReport.Settings"/>.</summary>
-    public SettingsStatus? Settings { get; init; }
-
-    /// <summary>See <see cref="NodeReport.Backup"/>.</summary>
-    public NodeBackupState? Backup { get; init; }
 
     /// <summary>True when its agent has seen the etcd revision decrease. See <see cref="Rules.CommitQuorum.RecordsAreOutdated"/>.</summary>
     public bool RecordsAreOutdated { get; init; }

@@ -53,11 +53,18 @@ internal static class CommonChecks
             "NodeKnown", CheckStatus.Failed, $"no node is named {node}; the nodes are {string.Join(", ", view.Nodes.Select(n => n.Name))}",
             "specify one of these nodes", Reason.NodeNotFound);
 
-    /// <summary>Creates a plan for this view that has checks but no steps yet.</summary>
-    public static OperationPlan Judged(this ClusterView view, string kind, IReadOnlyList<PreflightCheck> checks) => new()
+    /// <summary>Creates a plan for this view that has no steps yet. It adds the obstacles of every feature to the checks.</summary>
+    /// <param name="nodes">The nodes that the operator has named.</param>
+    public static OperationPlan Judged(
+        this ClusterView view, string kind, IReadOnlyList<PreflightCheck> checks, params IReadOnlyList<string> nodes) => new()
     {
-        Kind = kind, Cluster = view.Cluster, From = view.Primary?.Name, Revision = view.PublishedPrimary?.ModRevision ?? 0, Checks = checks,
+        Kind = kind, Cluster = view.Cluster, From = view.Primary?.Name, Revision = view.PublishedPrimary?.ModRevision ?? 0,
+        Checks = [.. view.Obstacles(kind, nodes), .. checks],
     };
+
+    /// <inheritdoc cref="Feature.FindObstacles"/>
+    public static PreflightCheck[] Obstacles(this ClusterView view, string kind, params IReadOnlyList<string> nodes) =>
+        [.. FeatureList.All.SelectMany(feature => feature.FindObstacles(view, kind, nodes))];
 
     private static string OrAnotherTool(string text) => text.Length > 0 ? text : "another tool";
 }

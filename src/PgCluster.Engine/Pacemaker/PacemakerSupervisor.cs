@@ -44,8 +44,8 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
     {
         var watching = Loops.RunAsync(
             [
-                ("watch of Pacemaker", WatchPacemakerAsync), Watch(_node.Keys.Primary, _ => _node.Wake()),
-                Watch(StoreKeys.Suspended, _ => _node.Wake(), isPrefix: true),
+                ("watch of Pacemaker", WatchPacemakerAsync), Node.Watch(_node.Keys.Primary, _ => _node.Wake()),
+                Node.Watch(StoreKeys.Suspended, _ => _node.Wake(), isPrefix: true),
             ],
             cancellationToken);
         await RunRoundsAsync(cancellationToken);

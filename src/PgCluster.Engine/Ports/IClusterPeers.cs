@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Ports;
 
 /// <summary>Connects to the agents and pooler controllers of a cluster.</summary>
-internal interface IClusterPeers
+internal partial interface IClusterPeers
 {
     /// <summary>The agent of a configured node.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
@@ -10,25 +10,9 @@ internal interface IClusterPeers
     /// <inheritdoc cref="Node"/>
     ILeaseGrantor Grantor(string name);
 
-    /// <inheritdoc cref="Node"/>
-    IOperationHost Operations(string name);
-
-    /// <inheritdoc cref="Node"/>
-    ISettingsAgent Settings(string name);
-
-    /// <inheritdoc cref="Node"/>
-    IBackupAgent Backups(string name);
-
-    /// <inheritdoc cref="Node"/>
-    IUpgradeAgent Upgrades(string name);
-
     /// <summary>The controller of a pooler.</summary>
     /// <param name="keeper">The controller's host:port.</param>
     IPoolerAgent Pooler(string name, string keeper);
-
-    /// <summary>The process that controls the daemons of a machine: an agent, or a proxy that listens for requests.</summary>
-    /// <param name="keeper">host:port of that process.</param>
-    IDaemonControl Daemons(string keeper);
 
     /// <summary>Whether PostgreSQL responds to a direct connection, without its agent. A refused login counts as a response.</summary>
     Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken);

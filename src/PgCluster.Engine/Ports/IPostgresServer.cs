@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Ports;
 /// The local PostgreSQL server, as one interface per area of work. All of them throw <see cref="PgClusterException"/> with
 /// <see cref="Reason.PostgresUnavailable"/>, or <see cref="OperationCanceledException"/> on cancellation.
 /// </summary>
-internal interface IPostgresServer : IAsyncDisposable
+internal partial interface IPostgresServer : IAsyncDisposable
 {
     IServerProcess Process { get; }
 
@@ -16,8 +16,6 @@ internal interface IPostgresServer : IAsyncDisposable
 
     IServerSettings Settings { get; }
 
-    IServerConfiguration Configuration { get; }
-
     IStandbySource StandbySource { get; }
 
     IServerSetup Setup { get; }
@@ -25,12 +23,6 @@ internal interface IPostgresServer : IAsyncDisposable
     IReplicationSlots Slots { get; }
 
     IServerInspection Inspection { get; }
-
-    IWalArchive Archive { get; }
-
-    IServerUpgrade Upgrade { get; }
-
-    IVersionTrials VersionTrials { get; }
 
     /// <summary>Probes the process, the data directory and, if it responds, the server. Does not throw for a server that is down.</summary>
     Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken);

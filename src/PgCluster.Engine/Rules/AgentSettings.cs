@@ -18,7 +18,7 @@ internal static class AgentSettings
         // A base backup includes the upstream's listen address.
         "listen_addresses",
 
-        // Suspended during a failover or an operation. Like the next two, it is also set when the cluster has a backup repository.
+        // Suspended during a failover or an operation. Like the next two, it is also set when the agent manages the WAL archive.
         "restore_command", "archive_command", "archive_mode",
 
         // Needed by a standby that synchronizes logical slots.

@@ -44,16 +44,8 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     /// <summary>The policy in force. Null if the last leader's version does not maintain it: each node then follows its file.</summary>
     public IReadOnlyDictionary<string, string>? Policy => _view.Policy ?? (LastLeader?.FilePolicy is null ? null : Cluster?.Policy);
 
-    /// <summary>The last restore; null when there was none, or the cluster has taken another system identifier since.</summary>
-    public RestoreRecord? Restore => EngineJson.ReadOrRefuse(this[StoreKeys.Restore], EngineJson.Default.RestoreRecord) is { } restore
-        && restore.SystemIdentifier == Cluster?.SystemIdentifier ? restore : null;
-
-    /// <summary>The last major upgrade; null when there was none, or the cluster has taken another system identifier since.</summary>
-    public UpgradeRecord? Upgrade => field ??=
-        EngineJson.ReadOrRefuse(this[StoreKeys.Upgrade], EngineJson.Default.UpgradeRecord) is { } upgrade
-        && upgrade.Identifier == Cluster?.SystemIdentifier ? upgrade : null;
-
-    public IReadOnlyList<IDataReplacement> Replacements => [.. new IDataReplacement?[] { Upgrade, Restore }.OfType<IDataReplacement>()];
+    public IReadOnlyList<IDataReplacement> Replacements =>
+        field ??= [.. FeatureList.All.Select(feature => feature.FindReplacement(this)).OfType<IDataReplacement>()];
 
     /// <summary>The keys that describe a replaced identity. They read as absent, and the next leader must replace or delete them.</summary>
     public IReadOnlyList<string> ObsoleteKeys => _view.Identity is null ? [] : Positions;
@@ -99,8 +91,8 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         string[] small =
         [
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
-            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease, StoreKeys.Restore,
-            StoreKeys.Released, StoreKeys.Silences, StoreKeys.Upgrade, .. more,
+            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease,
+            StoreKeys.Released, StoreKeys.Silences, .. FeatureList.All.SelectMany(feature => feature.Keys), .. more,
         ];
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
     }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using PgCluster.Engine.Agent;
 
 namespace PgCluster.Engine.State;
 

@@ -2,7 +2,7 @@ namespace PgCluster.Engine.State;
 
 /// <summary>Where things stand in the store, below the cluster's namespace.</summary>
 /// <param name="Primary">Key of the primary's address (etcd.primary_key).</param>
-internal sealed record StoreKeys(string Primary)
+internal sealed partial record StoreKeys(string Primary)
 {
     /// <summary>Prefix of the cluster's lock: the same that pgsql-cluster-manager locks, so that both keep each other out.</summary>
     public string Lock => Primary + "/";
@@ -77,38 +77,6 @@ internal sealed record StoreKeys(string Primary)
     /// <summary>Prefix of the scheduled operations, by id.</summary>
     public const string Scheduled = "/scheduled/";
 
-    /// <summary>The desired PostgreSQL settings and pg_hba.conf rules; absent until they are first changed.</summary>
-    public const string Settings = "/settings";
-
-    /// <summary>Prefix of the accepted revisions of <see cref="Settings"/>, without their secrets.</summary>
-    public const string SettingsHistory = "/settings-history/";
-
-    /// <summary>The standby that is restarting to lower its limits, under a lease that is not renewed.</summary>
-    public const string RestartTurn = "/restart-turn";
-
-    /// <summary>Prefix of the records about backups.</summary>
-    public const string Backup = "/backup/";
-
-    public const string BackupStatus = Backup + "status";
-
-    public const string BackupRequest = Backup + "request";
-
-    public const string BackupTest = Backup + "test";
-
-    public const string BackupHold = Backup + "hold";
-
-    /// <summary>The name of the leader, under a lease, while it removes expired backups.</summary>
-    public const string BackupExpiry = Backup + "expiry";
-
-    /// <summary>The last restore of the cluster.</summary>
-    public const string Restore = "/restore";
-
-    /// <summary>The current or last major upgrade.</summary>
-    public const string Upgrade = "/major-upgrade";
-
     /// <summary>The revision of the cluster directory that was last applied.</summary>
     public const string DirectoryRevision = "/directory";
-
-    public static string SettingsRevision(long number) =>
-        SettingsHistory + number.ToString("D10", System.Globalization.CultureInfo.InvariantCulture);
 }

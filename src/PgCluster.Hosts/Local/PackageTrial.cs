@@ -1,3 +1,5 @@
+using PgCluster.Engine.Agent;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Tries the installation of a major version with fresh package lists. The host's own lists stay as they are.</summary>

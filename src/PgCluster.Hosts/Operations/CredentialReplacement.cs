@@ -1,3 +1,5 @@
+using PgCluster.Engine.Agent;
+
 namespace PgCluster.Hosts;
 
 /// <summary>

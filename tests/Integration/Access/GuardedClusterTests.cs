@@ -6,6 +6,7 @@ using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Hosting;
 using PgCluster.Client;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 using PgCluster.Tests.Integration.Failover;

@@ -4,6 +4,7 @@ using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;

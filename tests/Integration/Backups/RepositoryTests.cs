@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Events;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;

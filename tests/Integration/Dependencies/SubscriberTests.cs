@@ -1,6 +1,7 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;

@@ -1,6 +1,7 @@
 using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Tests.Integration.Fixtures;

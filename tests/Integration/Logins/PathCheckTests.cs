@@ -5,6 +5,7 @@ using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rules;
 using PgCluster.Tests.Integration.Failover;

@@ -1,5 +1,6 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;

@@ -1,4 +1,5 @@
 using PgCluster.Client;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Integration.Fixtures;
 

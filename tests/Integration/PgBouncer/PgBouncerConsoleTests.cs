@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Agent.Services;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;

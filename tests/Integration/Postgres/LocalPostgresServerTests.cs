@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 

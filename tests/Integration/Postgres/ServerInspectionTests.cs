@@ -1,6 +1,7 @@
 using System.Net;
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
 using static PgCluster.Tests.Integration.Backups.BackupLab;

@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Fixtures;

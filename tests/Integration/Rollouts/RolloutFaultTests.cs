@@ -1,11 +1,12 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Native;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.State;
-using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Settings;
 using static PgCluster.Tests.Integration.Settings.SettingsLab;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Npgsql;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

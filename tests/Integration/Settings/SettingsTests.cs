@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using static PgCluster.Tests.Integration.Settings.SettingsLab;

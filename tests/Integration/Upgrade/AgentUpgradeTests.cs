@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

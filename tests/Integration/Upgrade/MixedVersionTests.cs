@@ -1,5 +1,6 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;

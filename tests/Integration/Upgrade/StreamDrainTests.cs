@@ -9,6 +9,7 @@ using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Hosting;
 using PgCluster.Agent.Services;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Grpc;

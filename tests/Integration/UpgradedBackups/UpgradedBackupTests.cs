@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Backups;
 using static PgCluster.Tests.Integration.UpgradedBackups.UpgradedBackupLab;

@@ -32,14 +32,14 @@ internal sealed class Agent
         cluster.Etcd.Restored += () => HasSeenForgottenRevision = store.HighestRevision > cluster.Etcd.Revision
             || store.LastLeaderRevision > cluster.Etcd.Get(StoreKeys.LastLeader)?.ModRevision;
         var server = new SimulatedServer(Process, node.Server, Config.Postgres.ConnectTimeout);
+        server.Backups = Config.Backup.IsEnabled ? server.BackupsIn(cluster.Repository) : null;
         var peers = new SimulatedPeers(Process, cluster);
         var consensus = new HealthWatch(Config, store, time, new ProcessLogger<HealthWatch>(Process));
         var health = new HealthMonitor(node.Name, Config, store, peers, time, new ProcessLogger<HealthMonitor>(Process));
         var scope = new ClusterScope(store, peers, Config, time, NativeManager.Instance);
         Supervisor = new(
             Config.Node(node.Name), new ClusterMembership(Config, Members.From([])), server, server, store, peers, consensus, node.Guard,
-            time, new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name,
-            backups: Config.Backup.IsEnabled ? server.BackupsIn(cluster.Repository) : null);
+            time, new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name);
         Operations = new(scope);
         Keeper = node.Pooler is { } site ? new(Process, Config, site.Settings, site.ConsoleFor(Process)) : null;
         _drain = new(node.Name, scope, new ProcessLogger<DrainOnStop>(Process));

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Ports;
 
 namespace PgCluster.Tests.Simulation.Cluster;

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;

@@ -54,6 +54,8 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
         return status;
     }
 
+    public BackupPorts? Backups { get; set; }
+
     public BackupPorts BackupsIn(Repository repository) =>
         new(new RepositoryPort(_access, repository), new RestorePort(_access, repository), new RepositoryPort(_access, repository));
 

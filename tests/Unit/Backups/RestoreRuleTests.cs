@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -13,16 +14,16 @@ public sealed class RestoreRuleTests
     [InlineData("pg01", NodeRole.Primary, 3, true, NodeAction.StopReplaced)]
     [InlineData("pg02", NodeRole.Standby, 3, true, NodeAction.StopReplaced)]
     // Only the restoring node continues before the restored server leads.
-    [InlineData("pg01", NodeRole.Primary, 3, false, NodeAction.InstallRestore)]
+    [InlineData("pg01", NodeRole.Primary, 3, false, NodeAction.ChangeFiles)]
     [InlineData("pg01", NodeRole.Primary, 5, false, NodeAction.LeadAgain)]
     [InlineData("pg02", NodeRole.Standby, 3, false, NodeAction.None)]
     internal void Until_the_restored_server_leads(string node, NodeRole role, int timeline, bool runs, NodeAction expected) =>
-        Assert.Equal(expected, NodeRule.Decide(Situation(node, role, timeline, runs)));
+        Assert.Equal(expected, Decide(Situation(node, role, timeline, runs)));
 
     [Fact]
     public void A_swap_of_directories_that_was_cut_short_is_repeated() => Assert.Equal(
-        NodeAction.InstallRestore,
-        NodeRule.Decide(Situation("pg01", NodeRole.Unknown, 0, false) with { Server = new() { State = NodeState.Stopped } }));
+        NodeAction.ChangeFiles,
+        Decide(Situation("pg01", NodeRole.Unknown, 0, false) with { Server = new() { State = NodeState.Stopped } }));
 
     [Theory]
     [InlineData(true, NodeAction.Rejoin)]
@@ -36,7 +37,7 @@ public sealed class RestoreRuleTests
             LeaderIsPrimary = hasLeader,
         };
 
-        Assert.Equal(expected, NodeRule.Decide(situation));
+        Assert.Equal(expected, Decide(situation));
     }
 
     [Theory]
@@ -49,6 +50,8 @@ public sealed class RestoreRuleTests
         (_restore with { ReplacedIdentifier = "8" })
             .Replaces(new() { State = NodeState.Stopped, SystemIdentifier = system, Timeline = timeline }));
 
+    private static NodeAction Decide(NodeSituation s) => NodeRule.Decide(s with { Step = RestoreRule.Decide(s) });
+
     private static NodeSituation Situation(string node, NodeRole role, int timeline, bool runs)
     {
         var server = new PostgresStatus
@@ -59,6 +62,6 @@ public sealed class RestoreRuleTests
             Timeline = timeline,
             SystemIdentifier = "7",
         };
-        return new(node, server) { Restore = _restore, LastLeader = new("pg01", 3, "term") };
+        return new(node, server) { Replacements = [_restore], LastLeader = new("pg01", 3, "term") };
     }
 }

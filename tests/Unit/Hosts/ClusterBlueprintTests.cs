@@ -1,5 +1,6 @@
 using System.Text;
 using PgCluster.Adapters.Toml;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Hosts;

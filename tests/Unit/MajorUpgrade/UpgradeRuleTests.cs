@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -26,7 +27,7 @@ public sealed class UpgradeRuleTests
     [InlineData("pg02", "rolled back", "installed", "new", "UndoUpgrade")]
     [InlineData("pg01", "rolled back", "obsolete", "new", "None")]
     public void A_stopped_node_acts_on_the_record_and_its_disk(string node, string phase, string? stage, string? data, string expected) =>
-        Assert.Equal(expected, NodeRule.Decide(Stopped(node, phase, stage, data)).ToString());
+        Assert.Equal(expected, Decide(Stopped(node, phase, stage, data)));
 
     [Theory]
     [InlineData(7L, "None")]
@@ -36,7 +37,7 @@ public sealed class UpgradeRuleTests
     {
         var s = Stopped("pg01", UpgradePhases.Begun, UpgradeStages.Linking, "old");
 
-        Assert.Equal(expected, NodeRule.Decide(s with { Upgrade = s.Upgrade! with { Hold = 7 }, LockRevision = revision }).ToString());
+        Assert.Equal(expected, Decide(s with { Upgrade = s.Upgrade! with { Hold = 7 }, LockRevision = revision }));
     }
 
     [Theory]
@@ -46,8 +47,8 @@ public sealed class UpgradeRuleTests
     {
         var s = Stopped(node, UpgradePhases.Upgraded, null, "old") with { Leader = new("pg01", 1, "next"), LeaderIsPrimary = true };
 
-        Assert.Equal(expected, NodeRule.Decide(s).ToString());
-        Assert.Equal(NodeAction.StopOtherVersion, NodeRule.Decide(s with { Server = s.Server with { PostmasterPid = 5 } }));
+        Assert.Equal(expected, Decide(s));
+        Assert.Equal(UpgradeRule.Stop.Detail, Decide(s with { Server = s.Server with { PostmasterPid = 5 } }));
     }
 
     [Theory]
@@ -59,7 +60,7 @@ public sealed class UpgradeRuleTests
         var s = Stopped("pg02", UpgradePhases.Begun, null, "old") with { ElectionIsOverdue = isOverdue, AwaitsUpgradeNode = awaitsNode };
         var running = s.Server with { State = NodeState.NotStreaming, PostmasterPid = 5 };
 
-        Assert.Equal(expected, NodeRule.Decide(s with { Server = running, StoppedByAgent = false }).ToString());
+        Assert.Equal(expected, Decide(s with { Server = running, StoppedByAgent = false }));
     }
 
     [Fact]
@@ -67,8 +68,8 @@ public sealed class UpgradeRuleTests
     {
         var s = Stopped("pg03", UpgradePhases.Begun, UpgradeStages.Kept, "old");
 
-        Assert.Equal(NodeAction.None, NodeRule.Decide(s));
-        Assert.Equal(NodeAction.None, NodeRule.Decide(s with { Upgrade = null }));
+        Assert.Equal("None", Decide(s));
+        Assert.Equal("None", Decide(s with { Upgrade = null }));
     }
 
     [Fact]
@@ -78,7 +79,7 @@ public sealed class UpgradeRuleTests
         {
             LastLeader = new("pg01", 1, "next", Left: "it could not be started"),
         };
-        NodeSituation[] touched =
+        UpgradeSituation[] touched =
         [
             failed with { Server = failed.Server with { State = NodeState.Crashed } },
             failed with { Server = failed.Server with { Lsn = new Lsn(1000) } },
@@ -86,8 +87,8 @@ public sealed class UpgradeRuleTests
             failed with { LastLeader = failed.LastLeader! with { Node = "pg02", Timeline = 2 } },
         ];
 
-        Assert.Equal(NodeAction.RollBackUpgrade, NodeRule.Decide(failed));
-        Assert.DoesNotContain(NodeAction.RollBackUpgrade, touched.Select(NodeRule.Decide));
+        Assert.Equal("RollBackUpgrade", Decide(failed));
+        Assert.DoesNotContain("RollBackUpgrade", touched.Select(Decide));
     }
 
     [Theory]
@@ -104,7 +105,10 @@ public sealed class UpgradeRuleTests
         Assert.Equal(expected, UpgradeRule.MayRemove(s.UpgradeFiles!, s.Upgrade, isLocked));
     }
 
-    private static NodeSituation Stopped(string node, string phase, string? stage, string? data)
+    private static string Decide(UpgradeSituation s) =>
+        UpgradeRule.Decide(s) is var step && step is { Detail: not "" } ? step.Detail : $"{NodeRule.Decide(s with { Step = step })}";
+
+    private static UpgradeSituation Stopped(string node, string phase, string? stage, string? data)
     {
         var last = new LastLeader("pg01", 1, "term", Left: "stopped");
         var upgrade = new UpgradeRecord("id", phase, 15, 18, "old", "pg01", "term")
@@ -112,7 +116,8 @@ public sealed class UpgradeRuleTests
             RollbackNode = "pg03", Cutover = phase == UpgradePhases.Begun ? null : new(default, new("new", NewCheckpoint), "", last, null),
         };
         var role = node == "pg01" ? NodeRole.Primary : NodeRole.Standby;
-        return new(node, new() { State = NodeState.Stopped, Role = role, SystemIdentifier = data, Timeline = 1, Lsn = NewCheckpoint })
+        var server = new PostgresStatus { State = NodeState.Stopped, Role = role, SystemIdentifier = data, Timeline = 1 };
+        return new(new NodeSituation(node, server with { Lsn = NewCheckpoint }))
         {
             Cluster = new(upgrade.Identifier, "shop", default, "") { Incarnation = upgrade.Cutover is null ? 1 : 2 },
             Upgrade = upgrade,

@@ -1,5 +1,6 @@
 using FsCheck;
 using FsCheck.Fluent;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rules;

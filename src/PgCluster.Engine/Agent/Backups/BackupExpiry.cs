@@ -62,13 +62,13 @@ internal sealed partial class BackupExpiry(NodeContext node)
             }
 
             (_retry, _logged) = (null, null);
-            node.Work.UpdateBackupState(state => state with { ExpiryError = null });
+            node.BackupWork.UpdateBackupState(state => state with { ExpiryError = null });
             return (true, kept < catalog.FullBackupsOfAllSystems || config.HasOwnRetention ? null : view.Survey);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             _retry = (node.Lease.Term, node.Time.GetTimestamp(), BackupHealth.SurveyInterval);
-            node.Work.UpdateBackupState(state => state with { ExpiryError = e.Message });
+            node.BackupWork.UpdateBackupState(state => state with { ExpiryError = e.Message });
             LogFailed(node.Logger, e.Message);
             return (true, null);
         }

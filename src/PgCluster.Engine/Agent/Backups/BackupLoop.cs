@@ -67,7 +67,7 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
     private async Task RoundAsync(PostgresStatus server, CancellationToken cancellationToken)
     {
         var records = await BackupRecords.ReadAsync(node.Store, cancellationToken);
-        node.Work.BackupStatus = records.Status;
+        node.BackupWork.BackupStatus = records.Status;
         var interval = node.BackupState is { Problem: null, OtherOwner: null } ? BackupHealth.SurveyInterval : RetryInterval;
         var isDue = _checked.Postmaster != server.PostmasterPid || node.Time.GetElapsedTime(_checked.At) > interval;
         if (isDue || (records.Request is not null && server.Role == NodeRole.Primary))
@@ -77,7 +77,7 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
 
             // A rejoin or a failover can disturb the check, so the next round confirms a new problem.
             _checked = problem is not null && node.BackupState.Problem is null ? default : (server.PostmasterPid, node.Time.GetTimestamp());
-            node.Work.UpdateBackupState(state => state with { Problem = problem });
+            node.BackupWork.UpdateBackupState(state => state with { Problem = problem });
         }
 
         if (node.OnlyReadsRepository)

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Agent;
 
 /// <summary>The backup that this node is taking. The backup loop of the next supervisor joins it instead of starting another.</summary>
-internal sealed class BackupRun(LongWork work)
+internal sealed class BackupRun(BackupWork work)
 {
     private BackgroundWork _running = BackgroundWork.None;
     private string? _requestId;

@@ -76,7 +76,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
                 || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
             {
                 // After the change, the stanza refuses the WAL of the version that a restore has replaced.
-                await (isUpgrade ? node.Work.Recovery.ArchiveReplacedAsync(cancellationToken) : Task.CompletedTask)
+                await (isUpgrade ? node.BackupWork.Recovery.ArchiveReplacedAsync(cancellationToken) : Task.CompletedTask)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 await node.Backups.Repository.CreateStanzaAsync(isUpgrade, cancellationToken);
                 survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
@@ -99,7 +99,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
         try
         {
             LogStarted(node.Logger, type);
-            await node.Work.Backup.RunAsync(type, request?.Id, isExtra, wanted.Token);
+            await node.BackupWork.Backup.RunAsync(type, request?.Id, isExtra, wanted.Token);
             LogFinished(node.Logger, type);
             return null;
         }

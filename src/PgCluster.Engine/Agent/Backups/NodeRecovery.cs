@@ -10,7 +10,7 @@ namespace PgCluster.Engine.Agent;
 /// Runs one recovery into a temporary server at a time. Only a restore in place touches the node's own server.
 /// </summary>
 #pragma warning disable CA1001 // Its semaphores have no handles.
-internal sealed partial class NodeRecovery(LongWork owner)
+internal sealed partial class NodeRecovery(BackupWork owner)
 #pragma warning restore CA1001
 {
     private const int PageBytes = 1 << 20;

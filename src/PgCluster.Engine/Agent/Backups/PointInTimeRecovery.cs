@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>The steps from an order to a temporary server with the data of its target.</summary>
-internal sealed class PointInTimeRecovery(LongWork owner, RecoveryOrder order, Action<string> report, CancellationToken cancellationToken)
+internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order, Action<string> report, CancellationToken cancellationToken)
 {
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(15);
 

@@ -19,7 +19,7 @@ internal sealed class StanzaNotes(NodeContext node)
         var other = owner is not null && StanzaRule.IsOwn(system, node.Cluster) && !owner.IsSameAs(await DescribeAsync(cancellationToken))
             ? string.Join(", ", owner.Addresses)
             : null;
-        node.Work.UpdateBackupState(state => state with { OtherOwner = other });
+        node.BackupWork.UpdateBackupState(state => state with { OtherOwner = other });
         return other is null;
     }
 
@@ -50,7 +50,7 @@ internal sealed class StanzaNotes(NodeContext node)
             error = e.Reason == Reason.BackupFailed ? e.Message : null;
         }
 
-        node.Work.UpdateBackupState(state => state with { ManifestError = error });
+        node.BackupWork.UpdateBackupState(state => state with { ManifestError = error });
     }
 
     private async Task StoreAsync(string label, bool isFresh, CancellationToken cancellationToken)

@@ -90,7 +90,7 @@ internal sealed partial class WalCollector(NodeContext node)
     }
 
     private IBackupAgent AgentOf(string name) =>
-        name == node.Self.Name ? new BackupCommands(node, node.Work.Recovery) : node.Peers.Backups(name);
+        name == node.Self.Name ? new BackupCommands(node, node.BackupWork.Recovery) : node.Peers.Backups(name);
 
     private async Task<byte[]> ReadAsync(WalSource source, string name, CancellationToken cancellationToken)
     {

@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>The only path to the leader lease. It also maintains the <see cref="ClusterRecord"/>, which a new term may change.</summary>
-internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown stepDown, NodeVoter voter)
+internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown stepDown)
 {
     /// <summary>Adds the facts that apply to every claim, and asks <see cref="LeaseAdmission"/>. Call it with the gate.</summary>
     public async Task<LeaseAdmission> AdmitAsync(LeaseRequest request, CancellationToken cancellationToken)
@@ -13,9 +13,11 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         var state = request.State;
         node.ApplyPolicy(state.Policy);
         node.Promises.Observe(state);
+        string? replacedPrimary = null;
+        await node.EachDutyAsync(async duty => replacedPrimary ??= await duty.FindReplacedPrimaryAsync(state, cancellationToken));
         var admission = new LeaseAdmission(request, new()
         {
-            ReplacedPrimary = await FindReplacedPrimaryAsync(state, cancellationToken),
+            ReplacedPrimary = replacedPrimary,
             WatchdogFault = await node.Guard.FindFaultAsync(node.Lease.Enforced ? request.Server.PostmasterPid : 0, cancellationToken),
             IsSteppingDown = !stepDown.Unfinished.IsCompleted,
             ExpiredHeartbeat = state.Leader is { } leader
@@ -53,7 +55,7 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         return isTaken;
     }
 
-    /// <summary>In each round of the leader: records the options on which all files agree, and restores a missing record.</summary>
+    /// <summary>In each round of the leader: records the options on which all files agree, and recreates a missing record.</summary>
     public async Task UpdateRecordAsync(ClusterState state, PostgresStatus server, CancellationToken cancellationToken)
     {
         var policy = state.Policy ?? node.Policy ?? node.FilePolicy;
@@ -69,25 +71,6 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         {
             node.ApplyPolicy(policy);
         }
-    }
-
-    /// <summary>A restore holds no election, so nothing else detects a primary that its agent and watchdog have failed to stop.</summary>
-    private async Task<string?> FindReplacedPrimaryAsync(ClusterState state, CancellationToken cancellationToken)
-    {
-        if (state is not { Restore: { } restore, LastLeader: { Left: null } last } || !restore.IsPending(last)
-            || last.Node == node.Self.Name)
-        {
-            return null;
-        }
-
-        var timeout = node.Config.Failover.HealthCheckTimeout;
-        return await voter.RunsAsPrimaryAsync(last.Node, cancellationToken)
-            ? $"PostgreSQL on {last.Node} still runs with the data from before the restore; stop it"
-            : restore.HadLeader == true && last.MayStillRun
-                && !RestoreRule.ProvesFenced(await node.FindServerAsync(last.Node, timeout, cancellationToken))
-                ? $"{last.Node} has no watchdog and has not confirmed its shutdown; "
-                    + "stop its server and make sure that its agent responds, or power it off and restore again"
-            : null;
     }
 
     /// <summary>The write that creates or updates the record; none if it is current.</summary>

@@ -82,7 +82,7 @@ internal sealed class NodeVoter(NodeContext node)
 
         var isForced = state is { Lock: not null, Operation: { State: DecisionState.Running } decision }
             && decision.Waives(Waiver.UnprovenStop);
-        if (isForced && state.LastLeader is { Left: null } old && await RunsAsPrimaryAsync(old.Node, cancellationToken))
+        if (isForced && state.LastLeader is { Left: null } old && await node.RunsAsPrimaryAsync(old.Node, cancellationToken))
         {
             throw Refusal($"PostgreSQL on {old.Node} still responds to {node.Self.Name}", Reason.OldPrimaryStillRunning);
         }
@@ -93,19 +93,6 @@ internal sealed class NodeVoter(NodeContext node)
                 $"cannot vote while this standby is still streaming: {last.Node} may still be the primary, "
                 + "because its software watchdog was disarmed");
         }
-    }
-
-    /// <summary>A server that responds counts as a primary, unless its agent reports that it is read-only.</summary>
-    public async Task<bool> RunsAsPrimaryAsync(string name, CancellationToken cancellationToken)
-    {
-        var timeout = node.Config.Failover.HealthCheckTimeout / 2;
-        var responds = node.PostgresAnswersAsync(name, timeout, cancellationToken);
-        return await node.FindServerAsync(name, timeout, cancellationToken) switch
-        {
-            { Role: NodeRole.Primary, State: NodeState.Running } => true,
-            { Role: NodeRole.Standby } or { Deposed: true } => false,
-            _ => await responds,
-        };
     }
 
     private PgClusterException Refusal(string why, Reason reason = Reason.PlanStale) => new(reason, why) { Target = node.Self.Name };

@@ -38,7 +38,7 @@ internal sealed class UpgradeLoop(NodeContext node)
     private async Task RemoveFilesAsync(CancellationToken cancellationToken)
     {
         // The last round's state may be older than the files, so it only tells whether etcd is worth reading.
-        if (node.Server.Upgrade.Files is { } files && UpgradeRule.MayRemove(files, node.Upgrade, isLocked: false)
+        if (node.Server.Upgrade.Files is { } files && UpgradeRule.MayRemove(files, node.State?.Upgrade, isLocked: false)
             && await node.ReadStateAsync(cancellationToken) is var state
             && UpgradeRule.MayRemove(files, state.Upgrade, state.Lock is not null))
         {
@@ -48,7 +48,7 @@ internal sealed class UpgradeLoop(NodeContext node)
 
     private async Task SettleAsync(CancellationToken cancellationToken)
     {
-        if (node is not { Upgrade.IsSettled: false, Lease.IsHeld: true, Status: { Role: NodeRole.Primary, State: NodeState.Running } }
+        if (node is not { State.Upgrade.IsSettled: false, Lease.IsHeld: true, Status: { Role: NodeRole.Primary, State: NodeState.Running } }
             || (_failedAt is { } failed && node.Time.GetElapsedTime(failed) < StatisticsRetry)
             || await node.ReadStateAsync(cancellationToken) is not { Lock: null, Upgrade: { IsSettled: false, Hold: null } upgrade })
         {

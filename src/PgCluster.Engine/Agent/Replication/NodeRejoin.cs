@@ -82,7 +82,8 @@ internal sealed class NodeRejoin(NodeContext node)
         var replacedTimeline = _streamedIn == (situation.Leader.Term, node.Records.Generation)
             ? int.MaxValue
             : situation.LastLeader?.ReplacedTimeline ?? 0;
-        var plan = situation.Lineage.ReplacementOf(situation.Server) is { } replacement
+        var replacement = situation.Lineage.ReplacementOf(situation.Server);
+        var plan = replacement is not null
             ? RejoinRule.Reinitialize(replacement, inspected, options)
             : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal);
         node.Rejoin.NoteInspected(situation.Leader.Term);
@@ -119,9 +120,9 @@ internal sealed class NodeRejoin(NodeContext node)
         {
             try
             {
-                if (situation.IsReplaced && node.Config.Backup.IsEnabled)
+                if (replacement is not null)
                 {
-                    await node.Backups.Restore.PrepareReinitializationAsync(situation.Restore!, token);
+                    await node.EachDutyAsync(duty => duty.PrepareReinitializationAsync(replacement, token));
                 }
 
                 var outcome = await RejoinAsync(job, plan, leader, rules.BaseBackup, hasData, token);

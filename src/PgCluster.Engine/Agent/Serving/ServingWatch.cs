@@ -26,7 +26,7 @@ internal sealed class ServingWatch
 
     public async Task<ServingSurvey> TryAsync(AgentContext node, TrialScope scope, CancellationToken cancellationToken)
     {
-        var survey = await node.Server.Inspection.TryServingAsync(scope, [.. ManagedAccess.PoolerHosts(node.Config)], cancellationToken);
+        var survey = await node.Server.Inspection.TryServingAsync(scope, [.. node.Config.PoolerHosts], cancellationToken);
         var (rule, methods) = (new LoginRule(survey.Access), _known.Logins.ToLookup(ServingRule.KeyOf, known => known.Method));
         var connected = survey.Logins.Select(known => known with
         {
@@ -37,13 +37,13 @@ internal sealed class ServingWatch
         return survey;
     }
 
-    public async Task RunAsync(NodeContext node, Func<string?> findLeader, CancellationToken cancellationToken)
+    public async Task RunAsync(NodeContext node, CancellationToken cancellationToken)
     {
         for (var rest = Interval; ;)
         {
             await Task.Delay(rest, node.Time, cancellationToken);
             var began = node.Time.GetTimestamp();
-            if (node is { WaitsFor: null, Jobs.Current: null, Status.State: NodeState.Running } && findLeader() is { } leader)
+            if (node is { WaitsFor: null, Jobs.Current: null, Status.State: NodeState.Running, State.Leader.Node: var leader })
             {
                 await RoundAsync(node, leader, cancellationToken);
             }

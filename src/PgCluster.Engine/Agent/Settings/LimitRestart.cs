@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Agent;
 
 /// <summary>Restarts the standby when <see cref="LimitRestartRule"/> requires it. The start chooses the values.</summary>
-internal sealed partial class LimitRestart(NodeContext node, ServerStart start, Func<bool> isClusterSuspended)
+internal sealed partial class LimitRestart(NodeContext node, ServerStart start)
 {
     // Reading the facts runs several programs, and a standby may legitimately stay paused or above its primary.
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(5);
@@ -65,7 +65,7 @@ internal sealed partial class LimitRestart(NodeContext node, ServerStart start, 
 
     /// <summary>A standby is needed for the election while there is no leader.</summary>
     private bool MayRestart() => node is { Jobs.Current: null, Lease.IsHeld: false, LeaderlessSince: 0, Intent.StoppedFor: null }
-        && !isClusterSuspended() && !node.IsSuspended(node.Self.Name);
+        && !node.IsClusterSuspended && !node.IsSuspended(node.Self.Name);
 
     [LoggerMessage(2402, LogLevel.Warning, "Restarting the standby: {Why}")]
     private static partial void LogRestarting(ILogger logger, string why);

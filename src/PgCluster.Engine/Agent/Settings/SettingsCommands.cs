@@ -15,7 +15,7 @@ internal sealed class SettingsCommands(NodeContext node) : ISettingsAgent
 
     public async Task<NodeConfiguration> ReadAsync(CancellationToken cancellationToken)
     {
-        string[] hosts = [.. node.Config.Nodes.Select(n => n.Host).Union(ManagedAccess.PoolerHosts(node.Config))];
+        string[] hosts = [.. node.Config.Nodes.Select(n => n.Host).Union(node.Config.PoolerHosts)];
         return await node.Server.Configuration.ReadAsync(hosts, cancellationToken) with { KeepsRuleOrder = true };
     }
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Ports;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -8,15 +9,25 @@ namespace PgCluster.Engine.Agent;
 /// Keeps the node's files at the revision that etcd names for it. The main loop only passes on what it has read, so a slow disk cannot
 /// delay a failover. This loop sleeps while the cluster manages no settings.
 /// </summary>
-internal sealed partial class SettingsLoop(NodeContext node, LimitRestart limits)
+internal sealed partial class SettingsLoop(NodeContext node, LimitRestart limits) : NodeDuty
 {
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isManaged;
     private volatile string? _unreadable;
     private (string? Json, long? Lock) _seen;
 
-    /// <summary>Called by each round before it acts, so that a start uses the newest revision.</summary>
-    public void Observe(ClusterState state)
+    /// <summary>Null while the cluster has no managed settings.</summary>
+    public SettingsStatus? Status { get; private set; }
+
+    public ISettingsAgent Commands => new SettingsCommands(node);
+
+    public override IEnumerable<string> Keys => [StoreKeys.Settings];
+
+    public override IEnumerable<(string Name, Func<CancellationToken, Task> RunAsync)> Loops => [("settings", RunAsync)];
+
+    public override NodeReport AddTo(NodeReport report) => report with { Settings = Status };
+
+    public override void Observe(ClusterState state)
     {
         var isOurs = node.WaitsFor is null && node.Cluster?.IsForeign(node.Status?.SystemIdentifier) != true;
         var entry = isOurs ? state[StoreKeys.Settings] : null;
@@ -54,7 +65,7 @@ internal sealed partial class SettingsLoop(NodeContext node, LimitRestart limits
             _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
             if (!_isManaged)
             {
-                node.ReportSettings(null);
+                Status = null;
             }
             else if (node.Status is { Data: DataDirectoryState.Cluster, Restoring: false } && node.Jobs.Current?.Info.OnlyStarts() != false)
             {
@@ -75,22 +86,22 @@ internal sealed partial class SettingsLoop(NodeContext node, LimitRestart limits
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
 #pragma warning restore CA1031
         {
-            Report((node.Settings ?? new(0)) with { Error = e.Message });
+            Report((Status ?? new(0)) with { Error = e.Message });
         }
     }
 
     private void Report(SettingsStatus status)
     {
-        if (status.Error is { } error && error != node.Settings?.Error)
+        if (status.Error is { } error && error != Status?.Error)
         {
             LogFailed(node.Logger, error);
         }
-        else if (status.Error is null && status.Revision != node.Settings?.Revision)
+        else if (status.Error is null && status.Revision != Status?.Revision)
         {
             LogApplied(node.Logger, status.Revision);
         }
 
-        node.ReportSettings(status);
+        Status = status;
     }
 
     [LoggerMessage(2400, LogLevel.Information, "The configuration files have revision {Revision} of the cluster's settings")]

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Agent;
+
 namespace PgCluster.Engine.Events;
 
 /// <summary>Says in one sentence what has happened.</summary>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;

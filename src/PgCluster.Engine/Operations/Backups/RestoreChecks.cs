@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
@@ -81,7 +82,7 @@ internal static class RestoreChecks
     public static string[] StandbysOf(ClusterView view, string primary) =>
     [
         .. view.Nodes.Where(node => node.Answers && !IsStopped(node)).Select(node => node.Name)
-            .Where(name => name != primary && view.Upgrade?.KeepsOldVersionOn(name) != true),
+            .Where(name => name != primary && view.ReservationOf(name) is null),
     ];
 
     public static bool CanLead(NodeObservation node) => node is { CannotLead: null, Node: { NoFailover: false, Suspended: null } };

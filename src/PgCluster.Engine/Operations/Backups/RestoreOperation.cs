@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -216,7 +217,7 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
                 : throw (state.Lock?.Key == Token.LockKey ? error! : error!.AsUndoSafe());
         }
 
-        return string.Create(CultureInfo.InvariantCulture, $"the restored data is on timeline {_record.Timeline}");
+        return string.Create(CultureInfo.InvariantCulture, $"the restored data is on timeline {_record!.Timeline}");
     }
 
     /// <summary>Reads the reports in etcd, which outlast the restart of an agent.</summary>

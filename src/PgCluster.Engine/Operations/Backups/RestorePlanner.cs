@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -58,7 +59,7 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             .. scheduled.Select(one => RestoreChecks.OfSchedule(one.Operation)),
             .. node.Backup!.IsReadOnly == true ? None : [RestoreChecks.OfExpiry(view)],
         ]) with { Node = node.Name, To = request.SideServer ? null : node.Name };
-        var isForeign = node.Backup.IsReadOnly == true || (node.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier);
+        var isForeign = node.Backup!.IsReadOnly == true || (node.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier);
         var always = request.SideServer ? (order.IsInPlace ? $"the data files of {node.Name}" : "nothing")
             : isForeign ? $"all current data of cluster {view.Cluster}"
             : system.IsFormer ? $"every commit after the target, and all since the cluster left PostgreSQL {system.MajorVersion}"

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
@@ -12,11 +13,9 @@ internal sealed class RestoreVersionChecks(ClusterScope cluster, RestoreRequest 
     /// <summary>A side server needs the programs on its node. A replacement needs them, and their settings, on every node.</summary>
     public async Task<PreflightCheck[]> RunAsync(ClusterView view, string restorer, CancellationToken cancellationToken)
     {
-        // The upgrade's record is ignored once the system identifier changes, so nothing would release its rollback node.
-        if (!request.SideServer && view.Upgrade is { Phase: UpgradePhases.Upgraded } upgrade)
+        if (!request.SideServer && view.Obstacles(OperationKinds.Replace) is [var obstacle, ..])
         {
-            return [new(Name, CheckStatus.Failed, $"the upgrade to PostgreSQL {upgrade.To} has not been completed",
-                "roll it back, or run Complete-PgClusterUpgrade first")];
+            return [obstacle with { Name = Name }];
         }
 
         var nodes = view.Nodes.Where(node => request.SideServer ? node.Name == restorer : node.Backup is not null);

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
@@ -118,7 +119,7 @@ internal static class BackupCheckup
     {
         foreach (var node in view.Nodes.Where(node => node.Answers))
         {
-            if ((node.Backup is null ? "its agent has no backup repository, or is too old" : node.Backup.Problem) is { } problem)
+            if ((node.Backup is null ? "its agent has no backup repository, or is too old" : node.Backup!.Problem) is { } problem)
             {
                 yield return new("BackupNode", CheckStatus.Failed, $"{node.Name} cannot archive to the repository: {problem}",
                     "every node must be able to archive, because any node may become the primary");

@@ -7,9 +7,9 @@ internal static class CheckSelection
 {
     private static readonly string[] ReportedOnlyWithProblems =
     [
-        "AgentLoops", "AgentOfOurs", "ArchiveGap", "NameResolution", "NewSessions", "NodeAddress", "NodeInService", "PendingRestart",
-        "PoolerActive", "PoolerSettings", "ServerSettings", "SideServer", "StoreEndpoint", "StoreSpace", "UndeclaredSlots",
-        "PoolerAnswers", "PurgeKeepsData", "UpgradeCompleted", "UpgradeStatistics",
+        "AgentLoops", "AgentOfOurs", "NameResolution", "NewSessions", "NodeAddress", "NodeInService", "PendingRestart",
+        "PoolerActive", "PoolerSettings", "ServerSettings", "StoreEndpoint", "StoreSpace", "UndeclaredSlots",
+        "PoolerAnswers", "PurgeKeepsData", .. FeatureList.All.SelectMany(feature => feature.ChecksOfProblems),
     ];
 
     // Unless these pass, the absence of a problem proves nothing.

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
@@ -23,7 +24,7 @@ internal static class Checkup
     /// <summary>Every check.</summary>
     public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts) => facts.View.Manager is IAgentlessManager manager
         ? [.. WithoutAgents(facts).Select(manager.Advise)]
-        : [.. WithAgents(facts).Select(check => UpgradeCheckup.Excuse(facts.View, check))];
+        : [.. WithAgents(facts).Select(check => FeatureList.All.Aggregate(check, (found, feature) => feature.Excuse(facts.View, found)))];
 
     /// <summary>True when nothing failed; warnings are for people.</summary>
     public static bool IsSound(IEnumerable<PreflightCheck> checks) => checks.All(c => c.Status != CheckStatus.Failed);
@@ -34,10 +35,8 @@ internal static class Checkup
         .. facts.View.Store.HasQuorum ? HostLossCheck.Run(facts.StoreMembers, facts.Config) : [],
         .. Agents(facts.View),
         .. AgentCheckup.Run(facts.View),
-        .. UpgradeCheckup.Run(facts.View),
         .. ServerCheckup.Run(facts.View),
         .. Primary(facts),
-        .. ArchiveChecks.Run(facts.View, facts.Config.Failover),
         .. Standbys(facts.View),
         .. DurabilityCheckup.Run(facts.View),
         DataLossBound.Check(facts.View, facts.Config),
@@ -51,7 +50,7 @@ internal static class Checkup
         .. ServingChecks.Run(facts.View),
         .. TrustCheck.Run(facts),
         .. InspectionChecks.Run(facts.View),
-        .. SettingsChecks.Checkup(facts.View),
+        .. FeatureList.All.SelectMany(feature => feature.Check(facts)),
         .. PoolerCheckup.Run(facts),
     ];
 

@@ -14,7 +14,7 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Waits, and gives the look in which all were ready.</summary>
-    /// <param name="names">The nodes; null for all current members, except the rollback node of a major upgrade.</param>
+    /// <param name="names">The nodes; null for all current members, except a reserved one.</param>
     /// <param name="condition">What for.</param>
     /// <param name="timeout">How long: 1 ms to <see cref="Longest"/>.</param>
     /// <param name="looked">Told after each look what each node lacks.</param>
@@ -70,7 +70,7 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
         return names?.FirstOrDefault(n => !all.Contains(n, StringComparer.Ordinal)) is { } unknown
             ? throw new PgClusterException(
                 Reason.NodeNotFound, $"no node is named {unknown}; the nodes are {string.Join(", ", all)}") { Target = unknown }
-            : names ?? all.Where(name => view.Upgrade?.KeepsOldVersionOn(name) != true);
+            : names ?? all.Where(name => view.ReservationOf(name) is null);
     }
 
     private static PgClusterException TooLate(IReadOnlyList<NodeReadiness>? last, string silence, TimeSpan timeout)

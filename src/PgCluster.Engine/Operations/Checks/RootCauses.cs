@@ -10,12 +10,12 @@ internal static class RootCauses
     // A cause precedes every cause that it can explain.
     private static readonly (string Name, string[] Consequences)[] Causes =
     [
-        ("StoreQuorum", ["StoreEndpoint", "OnePrimary", "BackupRepository", .. WithoutPrimary]),
+        ("StoreQuorum", ["StoreEndpoint", "OnePrimary", .. WithoutPrimary]),
         ("StoreSpace", ["Consensus", "Successor", "OneLeader"]),
         ("AgentAnswers", ["OnePrimary", "ClusterPolicy", "PoolerAnswers", .. WithoutStandby]),
         ("ServerRuns", ["OnePrimary", "StandbyStreams", .. WithoutStandby]),
         ("NewSessions", ["OnePrimary", "StandbyStreams", "Consensus", ServingChecks.Databases]),
-        ("ConfigurationFiles", ["ServerCanStart", "ClusterSettings"]),
+        ("ConfigurationFiles", ["ServerCanStart"]),
         ("OnePrimary", WithoutPrimary),
         ("ReplicationConnection", ["StandbyStreams"]),
         ("StandbyStreams", WithoutStandby),
@@ -24,8 +24,7 @@ internal static class RootCauses
         ("PoolerAnswers", ["PoolerSettings"]),
         ("ClientWaits", []),
         ("CommitDurability", ["Successor", "DataLossBound"]),
-        ("BackupRepository", ["Archiver", "BackupWal", "BackupAge", "BackupNode"]),
-        ("Archiver", ["BackupWal"]),
+        .. FeatureList.All.SelectMany(feature => feature.Causes),
     ];
 
     public static IReadOnlyList<PreflightCheck> Arrange(IEnumerable<PreflightCheck> checks)
@@ -50,6 +49,6 @@ internal static class RootCauses
         check.Status == CheckStatus.Failed && Array.FindIndex(Causes, c => c.Name == check.Name) is >= 0 and var at ? at : Causes.Length;
 
     private static bool Explains(PreflightCheck cause, PreflightCheck other) =>
-        Causes.ElementAtOrDefault(RankOf(cause)).Consequences?.Contains(other.Name) == true
+        cause.Status == CheckStatus.Failed && Causes.Any(known => known.Name == cause.Name && known.Consequences.Contains(other.Name))
         && (cause.Node is null || other.Node is null || cause.Node == other.Node);
 }

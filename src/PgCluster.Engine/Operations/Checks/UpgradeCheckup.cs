@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
@@ -32,12 +33,6 @@ internal static class UpgradeCheckup
         && view.Nodes.Any(node => node.Name == name && node.Node.State == NodeState.Stopped && upgrade.Replaces(node.Postgres))
             ? check with { Status = CheckStatus.Warning, Remedy = Completion, CausedBy = "UpgradeCompleted" }
             : check;
-
-    /// <summary>Refuses an operation that would start or remove the rollback node, or replace its data.</summary>
-    public static IEnumerable<PreflightCheck> Protect(UpgradeRecord? upgrade, IEnumerable<string> nodes) =>
-        nodes.Where(node => upgrade?.KeepsOldVersionOn(node) == true).Select(node => new PreflightCheck(
-            "UpgradeCompleted", CheckStatus.Failed, $"{node} keeps PostgreSQL {upgrade!.From} for a rollback of the major upgrade",
-            "run Complete-PgClusterUpgrade, which starts it with the new version", Reason.NodeNeeded));
 
     private static string Cost(ClusterView view, UpgradeRecord upgrade) =>
         view.Nodes.FirstOrDefault(node => node.Name == upgrade.RollbackNode) switch

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 
 namespace PgCluster.Engine.Operations;
 

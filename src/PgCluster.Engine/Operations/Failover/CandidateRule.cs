@@ -91,11 +91,7 @@ internal static class CandidateRule
                 shortages.Count == 0 ? "has paused WAL replay" : $"has paused WAL replay because it has {string.Join("; ", shortages)}");
         }
 
-        if (!forced && node.Settings?.Error is { } outdated && primary?.Settings is { Error: null })
-        {
-            objections.Add($"does not have the cluster's settings and pg_hba.conf: {outdated}");
-        }
-
+        objections.AddRange(forced ? [] : FeatureList.All.Select(feature => feature.ObjectToPromotion(node, primary)).OfType<string>());
         if (server.ApplyDelayMs > 0)
         {
             objections.Add(string.Create(CultureInfo.InvariantCulture, $"has a recovery_min_apply_delay of {server.ApplyDelayMs} ms"));

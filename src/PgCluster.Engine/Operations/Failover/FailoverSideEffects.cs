@@ -23,13 +23,6 @@ internal static class FailoverSideEffects
             yield return unlogged;
         }
 
-        foreach (var node in view.Nodes.Where(n => n.Backup?.Recovery == RecoveryPurposes.Restore))
-        {
-            yield return new("SideServer", CheckStatus.Warning,
-                $"after the failover, the side server on {node.Name} can no longer replace the cluster",
-                "finish the restore first, or repeat its recovery afterwards");
-        }
-
         if (primary.Postgres?.Standbys.Where(s => s.State == "backup").Select(s => s.Name).ToList() is { Count: > 0 } backups)
         {
             yield return new("BaseBackups", CheckStatus.Warning,

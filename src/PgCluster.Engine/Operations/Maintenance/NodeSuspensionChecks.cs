@@ -124,8 +124,8 @@ internal static class NodeSuspensionChecks
             $"commits need {needed} synchronous standby{(needed == 1 ? "" : "s")} (synchronous.mode is "
                 + $"{config.Synchronous.Mode.ToString().ToLowerInvariant()}); without {node.Name}, "
                 + $"{(left.Length == 0 ? "none is" : $"{string.Join(", ", left)} {(left.Length == 1 ? "is" : "are")}")} left");
-        var remedy = view.Nodes.Any(n => view.Upgrade?.KeepsOldVersionOn(n.Name) == true)
-            ? "run Complete-PgClusterUpgrade"
+        var remedy = view.Nodes.Select(n => view.ReservationOf(n.Name)).OfType<Reservation>().FirstOrDefault() is { } reserved
+            ? $"run {reserved.Command}"
             : "restore another standby";
         return left.Length >= needed
             ? new("PolicyHolds", CheckStatus.Passed, evidence)

@@ -12,14 +12,15 @@ internal static class RepairChecks
     /// <summary>Why the node's agent need not be asked, or null when it has to be: the plan then needs what it finds.</summary>
     public static RepairPlan? BeforeInspection(ClusterView view, RepairRequest request)
     {
-        var checks = Checks(view, request);
+        var plan = Plan(view, request, Checks(view, request));
+        var checks = plan.Operation.Checks;
         var streams = Streams(view, request.Node);
         if (checks.All(c => c.Status != CheckStatus.Failed) && !(streams && request.Method != RepairMethod.Clone))
         {
             return null;
         }
 
-        return Plan(view, request, checks) with
+        return plan with
         {
             Needed = !streams,
             Why = streams ? $"it streams from {view.Nodes.First(n => n.Name == request.Node).Node.Upstream}"
@@ -78,7 +79,7 @@ internal static class RepairChecks
         Name = request.Node,
         Upstream = view.Primary?.Name,
         KeepCopy = request.KeepCopy,
-        Operation = view.Judged(OperationKinds.Repair, checks) with { Node = request.Node },
+        Operation = view.Judged(OperationKinds.Repair, checks, request.Node) with { Node = request.Node },
     };
 
     private static PreflightCheck[] Checks(ClusterView view, RepairRequest request) =>
@@ -86,7 +87,6 @@ internal static class RepairChecks
         CommonChecks.Quorum(view),
         CommonChecks.LockFree(view),
         CommonChecks.NodeKnown(view, request.Node),
-        .. UpgradeCheckup.Protect(view.Upgrade, [request.Node]),
         Leader(view, request.Node),
         .. Agent(view, request.Node),
         .. view.Manager.CheckRepair(view, request.Node),

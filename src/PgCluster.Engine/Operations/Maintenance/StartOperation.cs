@@ -38,11 +38,11 @@ internal sealed class StartOperation(ClusterScope cluster, StartRequest request)
         PreflightCheck[] checks =
         [
             CommonChecks.Quorum(view), .. request.Nodes.Select(name => CommonChecks.NodeKnown(view, name)), .. down.Select(AgentCheck),
-            .. UpgradeCheckup.Protect(view.Upgrade, request.Nodes),
             .. down.TrueForAll(n => Remedies.NeedsPrimary(view, n)) ? down.Select(n => LacksPrimary(view, n)) : [],
             .. empty.Count > 0 && await Suspension.ReadAsync(Store, cancellationToken) is not null ? empty.Select(LacksData) : [],
         ];
-        return CreatePlan(view.Judged(OperationKinds.StartNode, checks) with { Node = string.Join(",", starting.Union(resuming)) }, () =>
+        var plan = view.Judged(OperationKinds.StartNode, checks, request.Nodes);
+        return CreatePlan(plan with { Node = string.Join(",", starting.Union(resuming)) }, () =>
         {
             Step("allow", "let the agent manage the server again", kept, Options.LockTimeout, ct => AllowAsync(kept, ct), lasting: true);
             Step("start", "start PostgreSQL, and wait until it accepts connections", starting, request.Timeout,

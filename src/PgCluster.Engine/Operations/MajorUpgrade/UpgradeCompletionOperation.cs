@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
@@ -35,7 +36,7 @@ internal sealed class UpgradeCompletionOperation(ClusterScope cluster, string wh
     private async Task<string> CompleteAsync(string id, CancellationToken cancellationToken)
     {
         while (await ClusterState.ReadAsync(Store, Config, cancellationToken) is { Upgrade.Phase: UpgradePhases.Upgraded } state
-            && state.Upgrade.Id == id && state.Lock?.CreateRevision == Token.LockRevision)
+            && state.Upgrade!.Id == id && state.Lock?.CreateRevision == Token.LockRevision)
         {
             if (await new UpgradeTransactions(Store, state).CompleteAsync(cancellationToken))
             {

@@ -26,7 +26,7 @@ internal static class MembershipChecks
         PreflightCheck[] checks = node is null
             ? [Unknown(facts, request.Name)]
             : [.. Common(facts), .. NotInCharge(facts.View, request.Name), .. Durable(facts, request.Name),
-                .. Beside(facts.Config, request.Name), .. UpgradeCheckup.Protect(facts.View.Upgrade, [request.Name]),
+                .. Beside(facts.Config, request.Name), .. facts.View.Obstacles(OperationKinds.RemoveNode, request.Name),
                 .. Rules(facts.Config, facts.With(request.Name, new MemberRecord { Removed = true }))];
         return Plan(OperationKinds.RemoveNode, facts, checks);
     }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
@@ -83,7 +84,7 @@ internal static class AccessChecks
     {
         var (matcher, old) = (new HbaMatcher(server.Addresses), SettingsAssessment.RulesIn(server));
         string[] members = [.. config.Nodes.Select(n => n.Host).SelectMany(matcher.AddressesOf)];
-        string[] poolers = [.. ManagedAccess.PoolerHosts(config).SelectMany(matcher.AddressesOf)];
+        string[] poolers = [.. config.PoolerHosts.SelectMany(matcher.AddressesOf)];
         var offersTls = server.Settings.GetValueOrDefault("ssl")?.Value == "on";
 
         // An idle pooler has no session.

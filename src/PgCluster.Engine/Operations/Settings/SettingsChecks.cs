@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -14,14 +15,14 @@ internal static class SettingsChecks
     /// A node that is down applies the change later, but an import needs every node, and an old agent would never apply it.
     /// </summary>
     public static IEnumerable<PreflightCheck> Nodes(
-        SettingsSurvey survey, bool needsAll, string? primary, UpgradeRecord? upgrade) => survey.Unread.Select(node =>
+        SettingsSurvey survey, bool needsAll, string? primary, ClusterView view) => survey.Unread.Select(node =>
         node.Value.Reason is Reason.NotSupportedHere or Reason.AccessDenied
             ? new PreflightCheck(
                 "SettingsAgent", CheckStatus.Failed, node.Value.Message, node.Value.Remedy ?? "upgrade the agent", node.Value.Reason)
-        : upgrade?.KeepsOldVersionOn(node.Key) == true
+        : view.ReservationOf(node.Key) is { } reserved
             ? new("SettingsAgent", needsAll ? CheckStatus.Failed : CheckStatus.Warning,
-                $"the change cannot be tested on {node.Key}, which keeps PostgreSQL {upgrade.From} for a rollback",
-                needsAll ? "run Complete-PgClusterUpgrade first" : "before a rollback, reset the settings which that version lacks")
+                $"the change cannot be tested on {node.Key}, which {reserved.Purpose}",
+                needsAll ? $"run {reserved.Command} first" : "before a rollback, reset the settings which that version lacks")
         : needsAll || node.Key == primary
             ? new("SettingsAgent", CheckStatus.Failed, $"this change needs the configuration of {node.Key}: {node.Value.Message}",
                 "start the node (Start-PgClusterNode), or remove it from the cluster", node.Value.Reason)

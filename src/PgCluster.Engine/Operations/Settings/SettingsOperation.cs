@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
 
@@ -41,7 +42,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
 
         var (survey, primary) = (await SettingsSurvey.ReadAsync(Cluster, cancellationToken), view.Primary!.Name);
         var proposal = survey.Servers.ContainsKey(primary) ? SettingsProposal.Of(request, survey, Config, primary) : null;
-        PreflightCheck[] nodes = [.. basics, .. SettingsChecks.Nodes(survey, proposal is { Imports: true }, primary, view.Upgrade)];
+        PreflightCheck[] nodes = [.. basics, .. SettingsChecks.Nodes(survey, proposal is { Imports: true }, primary, view)];
         if (proposal is null || !Checkup.IsSound(nodes))
         {
             return Refuse(nodes);

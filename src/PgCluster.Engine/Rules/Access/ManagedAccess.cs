@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 
@@ -31,10 +32,6 @@ internal static class ManagedAccess
         return AccessComparison.Admissions([.. Insert(forPoolers[true], [.. forPoolers[false]], PoolerRulePosition.For)], file, hosts);
     }
 
-    /// <summary>The hosts from which the poolers connect. A pooler beside a node may listen on loopback only.</summary>
-    public static IEnumerable<string> PoolerHosts(ClusterConfig config) =>
-        config.Poolers.Select(pooler => config.Nodes.FirstOrDefault(node => node.Name == pooler.Node)?.Host ?? pooler.Host).Distinct();
-
     /// <summary>Takes over a node's file. The generated rules use the authentication that the file has for the same logins.</summary>
     /// <exception cref="FormatException">The file has a line that cannot be managed.</exception>
     public static AccessRules Import(string node, NodeConfiguration server, ClusterConfig config)
@@ -44,7 +41,7 @@ internal static class ManagedAccess
         string[] nodes = [.. config.Nodes.OrderBy(other => other.Name == node).Select(other => other.Host)];
         var access = new AccessRules(
             0, [], LoginOf(nodes, config.Postgres.Database, config.Postgres.User), LoginOf(nodes, null, config.Postgres.ReplicationUser),
-            LoginOf(PoolerHosts(config), HbaMatcher.AnyName, HbaMatcher.AnyName));
+            LoginOf(config.PoolerHosts, HbaMatcher.AnyName, HbaMatcher.AnyName));
 
         var generated = Compose(access, config);
         var own = file.Where(rule => rule.Comment != Generated).ToList();
@@ -72,7 +69,7 @@ internal static class ManagedAccess
     private static HbaRule[] Compose(AccessRules access, ClusterConfig config, Func<HbaRule[], string, int> position)
     {
         string[] nodes = [.. config.Nodes.Select(node => node.Host).Distinct()];
-        var poolers = PoolerHosts(config).Select(host => Rule(access.Poolers, "all", "all", host));
+        var poolers = config.PoolerHosts.Select(host => Rule(access.Poolers, "all", "all", host));
         return
         [
             .. nodes.Select(host => Rule(access.Agents, "all", NewServerAccess.Quote(config.Postgres.User), host)),

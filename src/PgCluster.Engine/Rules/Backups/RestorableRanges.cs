@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 
@@ -11,8 +12,11 @@ internal static class RestoreRule
 {
     private const long ShortReplay = 1L << 30;
 
+    /// <summary>Replace the data directory with the restored copy.</summary>
+    public static DutyStep Install { get; } = new(NodeAction.ChangeFiles, "InstallRestore");
+
     /// <summary>Null when the restore does not concern this server, so that <see cref="NodeRule"/> decides.</summary>
-    public static NodeAction? Decide(NodeSituation s)
+    public static DutyStep? Decide(NodeSituation s)
     {
         if (s.Restore is not { } restore)
         {
@@ -25,10 +29,11 @@ internal static class RestoreRule
 
         // A swap of directories that was cut short leaves no readable data directory. A damaged pg_control looks foreign.
         // Another leader must stop before the installation, which collects the end of its WAL.
-        if (s.IsReplaced || (isPending && s.Server.SystemIdentifier is null) || (installs && (s.Server.HalfRewound || isOfAnotherSystem)))
+        if (restore.Replaces(s.Server) || (isPending && s.Server.SystemIdentifier is null)
+            || (installs && (s.Server.HalfRewound || isOfAnotherSystem)))
         {
-            return s.Server.PostmasterPid != 0 || s.HoldsLease ? NodeAction.StopReplaced
-                : installs ? (s.Leader is null || s.Leader.Node == s.Self ? NodeAction.InstallRestore : NodeAction.None)
+            return s.Server.PostmasterPid != 0 || s.HoldsLease ? new DutyStep(NodeAction.StopReplaced, ((IDataReplacement)restore).Cause)
+                : installs ? (s.Leader is null || s.Leader.Node == s.Self ? Install : NodeAction.None)
                 : !isPending && s.LeaderIsPrimary && !s.OperationRuns ? NodeAction.Rejoin
                 : NodeAction.None;
         }

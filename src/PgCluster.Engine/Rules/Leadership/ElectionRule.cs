@@ -225,7 +225,7 @@ internal static class ElectionRule
     private static bool IsForeign(PostgresStatus vote, ElectionSituation situation) =>
         vote.SystemIdentifier is { } own && own != MajoritySystemIdentifier(situation);
 
-    /// <summary>Running standbys count first, because a stopped server may have the data that a major upgrade has replaced.</summary>
+    /// <summary>Running standbys count first, because a stopped server may have data that the cluster has replaced.</summary>
     private static string? MajoritySystemIdentifier(ElectionSituation situation) =>
         situation.Nodes.Select(n => n.Vote).Where(vote => vote?.SystemIdentifier is not null).GroupBy(vote => vote!.SystemIdentifier)
             .MaxBy(votes => (votes.Count(CommitQuorum.IsStandby), votes.Count()))?.Key;

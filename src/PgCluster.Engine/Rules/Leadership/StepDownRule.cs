@@ -18,7 +18,7 @@ internal static class StepDownRule
     /// <summary>How long a leader's server may stay in this state; null for a state without a deadline.</summary>
     public static TimeSpan? Deadline(PostgresStatus server, ClusterConfig config) => server switch
     {
-        // An operator is restoring a backup.
+        // An operator has started a recovery with recovery.signal.
         { Restoring: true } => null,
 
         // No wait can bring the files back.

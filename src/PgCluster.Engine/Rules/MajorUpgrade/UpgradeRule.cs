@@ -1,3 +1,4 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
 
@@ -15,9 +16,30 @@ internal static class UpgradeRule
     /// <summary>The first version whose logical slots and subscriptions pg_upgrade transfers to a later one.</summary>
     public const int FirstToKeepLogicalState = 17;
 
+    /// <summary>Remove the hold of a client that has lost the cluster lock.</summary>
+    public static DutyStep EndHold { get; } = new(NodeAction.ChangeRecords, "EndUpgradeHold");
+
+    public static DutyStep Stop { get; } = new(NodeAction.StopReplaced, "the cluster has changed its major version");
+
+    /// <summary>Replace the data directory with that of the new version.</summary>
+    public static DutyStep Install { get; } = new(NodeAction.ChangeFiles, "InstallUpgrade");
+
+    /// <summary>Record on the disk that this node is the rollback node.</summary>
+    public static DutyStep Keep { get; } = new(NodeAction.ChangeFiles, "KeepOldVersion");
+
+    /// <summary>Make the old version's data directory usable again, unless the new version has run.</summary>
+    public static DutyStep Undo { get; } = new(NodeAction.ChangeFiles, "UndoUpgrade");
+
+    /// <summary>Return the cluster to the old version, because the new primary could not be started.</summary>
+    public static DutyStep RollBack { get; } = new(NodeAction.ChangeFiles, "RollBackUpgrade");
+
     /// <summary>Null when no upgrade concerns this server, so that the other rules decide.</summary>
-    public static NodeAction? Decide(NodeSituation s) =>
-        s.Upgrade is { Hold: not null } ? DuringHold(s) : ForFiles(s) ?? ForReplacedData(s) ?? WithoutLeader(s);
+    public static DutyStep? Decide(UpgradeSituation s) => s switch
+    {
+        { Job.Kind: JobKinds.Upgrade } when !IsHeld(s) => new(NodeAction.CancelJob, "the upgrade was abandoned"),
+        { Upgrade.Hold: not null } => DuringHold(s),
+        _ => ForFiles(s) ?? ForReplacedData(s) ?? WithoutLeader(s),
+    };
 
     /// <summary>
     /// How long the standbys wait for a running agent that exchanges its directories. A failover would empty the unlogged tables, and lose
@@ -25,7 +47,7 @@ internal static class UpgradeRule
     /// </summary>
     public static TimeSpan LeaderGracePeriod(ClusterConfig config) => config.Failover.PauseExpiry * 0.4;
 
-    public static bool IsHeld(NodeSituation s) => s.Upgrade?.Hold is { } hold && hold == s.LockRevision;
+    public static bool IsHeld(UpgradeSituation s) => s.Upgrade?.Hold is { } hold && hold == s.LockRevision;
 
     /// <summary>True from the cutover until a leader has served clients, or has been elected.</summary>
     public static bool AwaitsFirstStart(UpgradeRecord? upgrade, LastLeader? last) =>
@@ -40,35 +62,35 @@ internal static class UpgradeRule
         var stage => stage == UpgradeStages.Obsolete,
     };
 
-    private static NodeAction? DuringHold(NodeSituation s) =>
-        !IsHeld(s) ? NodeAction.EndUpgradeHold
+    private static DutyStep? DuringHold(UpgradeSituation s) =>
+        !IsHeld(s) ? EndHold
         : s.HoldsLease || s.Server is { Role: NodeRole.Primary, State: NodeState.Running } ? ForReplacedData(s)
         : NodeAction.None;
 
-    private static NodeAction? ForFiles(NodeSituation s)
+    private static DutyStep? ForFiles(UpgradeSituation s)
     {
         var upgrade = s.Upgrade?.Id == s.UpgradeFiles?.Id ? s.Upgrade : null;
         return s.UpgradeFiles switch
         {
-            { Stage: UpgradeStages.Installed } when upgrade?.Phase == UpgradePhases.RolledBack => OnceStopped(s, NodeAction.UndoUpgrade),
+            { Stage: UpgradeStages.Installed } when upgrade?.Phase == UpgradePhases.RolledBack => OnceStopped(s, Undo),
             null or { BlocksStart: false } => null,
             { Stage: UpgradeStages.Kept } files when !(s.Cluster?.Incarnation >= files.Incarnation) || (s.Upgrade is null && s.IsForeign) =>
                 OnceStopped(s, NodeAction.None),
-            { Stage: UpgradeStages.Linking } => NodeAction.UndoUpgrade,
-            _ when upgrade?.RunsNewVersion != true => NodeAction.UndoUpgrade,
+            { Stage: UpgradeStages.Linking } => Undo,
+            _ when upgrade?.RunsNewVersion != true => Undo,
             var files when upgrade.KeepsOldVersionOn(s.Self) =>
-                OnceStopped(s, files.Stage == UpgradeStages.Kept ? NodeAction.None : NodeAction.KeepOldVersion),
-            _ => OnceStopped(s, NodeAction.InstallUpgrade),
+                OnceStopped(s, files.Stage == UpgradeStages.Kept ? NodeAction.None : Keep),
+            _ => OnceStopped(s, Install),
         };
     }
 
-    private static NodeAction? ForReplacedData(NodeSituation s) =>
-        !s.HasReplacedVersion ? null
+    private static DutyStep? ForReplacedData(UpgradeSituation s) =>
+        s.Upgrade?.Replaces(s.Server) != true ? null
         : OnceStopped(
-            s, s.LeaderIsPrimary && !s.OperationRuns && !s.Upgrade!.KeepsOldVersionOn(s.Self) ? NodeAction.Rejoin : NodeAction.None);
+            s, s.LeaderIsPrimary && !s.OperationRuns && !s.Upgrade.KeepsOldVersionOn(s.Self) ? NodeAction.Rejoin : NodeAction.None);
 
     /// <summary>The node of the record becomes the leader. The standbys elect another one only if it does not.</summary>
-    private static NodeAction? WithoutLeader(NodeSituation s)
+    private static DutyStep? WithoutLeader(UpgradeSituation s)
     {
         if (s is not { Upgrade: { IsSettled: false } upgrade, LastLeader: { } last, Leader: null, HoldsLease: false }
             || s.IsForeign || s.IsReplaced || s.OperationRuns || (last.Term != upgrade.Term && !AwaitsFirstStart(upgrade, last)))
@@ -84,10 +106,10 @@ internal static class UpgradeRule
 
         return s.Self != upgrade.Node || s.Server is not { Role: NodeRole.Primary, State: NodeState.Stopped } ? null
             : last.Term == upgrade.Term ? (s.StoppedByAgent ? NodeAction.LeadAgain : null)
-            : last.Left is not null && s.Server.Lsn == upgrade.Cutover!.Data.Checkpoint ? NodeAction.RollBackUpgrade
+            : last.Left is not null && s.Server.Lsn == upgrade.Cutover!.Data.Checkpoint ? RollBack
             : null;
     }
 
-    private static NodeAction OnceStopped(NodeSituation s, NodeAction action) =>
-        s.Server.PostmasterPid != 0 || s.HoldsLease ? NodeAction.StopOtherVersion : action;
+    private static DutyStep OnceStopped(UpgradeSituation s, DutyStep step) =>
+        s.Server.PostmasterPid != 0 || s.HoldsLease ? Stop : step;
 }

@@ -123,7 +123,7 @@ internal static class RejoinRule
     {
         if (node.IsEmptied)
         {
-            return new RejoinPlan(RejoinMethod.Clone, "a restore in place has taken its relation files");
+            return new RejoinPlan(RejoinMethod.Clone, "its relation files were removed to make room for other data");
         }
 
         if (node.HalfRewound)

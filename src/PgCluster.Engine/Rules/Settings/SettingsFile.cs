@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rules;

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using PgCluster.Engine.Agent;
 
 namespace PgCluster.Engine.State;
 

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Agent;
+
 namespace PgCluster.Engine.State;
 
 /// <summary>

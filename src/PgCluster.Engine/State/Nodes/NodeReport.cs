@@ -7,7 +7,7 @@ namespace PgCluster.Engine.State;
 /// <param name="Postgres">Its server.</param>
 /// <param name="AgentVersion">Version of the agent.</param>
 /// <param name="ObservedAt">When, by the agent's clock.</param>
-internal sealed record NodeReport(string Name, PostgresStatus Postgres, string AgentVersion, DateTimeOffset ObservedAt)
+internal sealed partial record NodeReport(string Name, PostgresStatus Postgres, string AgentVersion, DateTimeOffset ObservedAt)
 {
     /// <summary>
     /// Host and port of the server as the agent's own configuration has them: what clients are led to while it is the primary. Null from an
@@ -69,12 +69,6 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
 
     /// <summary>The job that runs on the node; null when there is none, and from an older agent.</summary>
     public NodeJob? Job { get; init; }
-
-    /// <summary>The state of the managed settings; null when the cluster has none, and from an older agent.</summary>
-    public SettingsStatus? Settings { get; init; }
-
-    /// <summary>Null when the agent has no backup repository, and from an older agent.</summary>
-    public NodeBackupState? Backup { get; init; }
 
     /// <summary>What the agent sees of Pacemaker; null where that is not the cluster's manager.</summary>
     public State.PacemakerReport? Pacemaker { get; init; }

@@ -44,19 +44,6 @@ internal sealed record ServerSetting(string Value, SettingSource Source)
     public bool PendingRestart { get; init; }
 }
 
-/// <summary>The facts about a connection that pg_hba.conf matches.</summary>
-/// <param name="Address">The client's IP address; null for a Unix socket.</param>
-/// <param name="Database">Null for physical replication.</param>
-internal sealed record SessionLogin(string? Address, string? Database, string User, bool UsesTls)
-{
-    /// <summary>The roles of which the user is a member.</summary>
-    public IReadOnlyList<string> Roles { get; init; } = [];
-
-    public bool UsesGss { get; init; }
-
-    public int Sessions { get; init; }
-}
-
 /// <summary>The result of starting a temporary server with a revision.</summary>
 /// <param name="Error">Why the revision is not usable on this node; null when no error was found.</param>
 internal sealed record SettingsTrial(string? Error)

@@ -1,0 +1,14 @@
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Ports;
+
+internal partial interface IClusterPeers
+{
+    /// <summary>The process that controls the daemons of a machine: an agent, or a proxy that listens for requests.</summary>
+    /// <param name="keeper">host:port of that process.</param>
+    IDaemonControl Daemons(string keeper);
+}

@@ -1,0 +1,14 @@
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>The decision of a feature's rule.</summary>
+/// <param name="Detail">The cause of a stop or cancellation, or the name of a step that the feature runs itself.</param>
+internal sealed record DutyStep(NodeAction Action, string Detail = "")
+{
+    public static implicit operator DutyStep(NodeAction action) => new(action);
+}
