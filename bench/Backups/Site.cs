@@ -2,8 +2,9 @@ using System.Diagnostics;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -194,7 +194,7 @@ internal sealed class ByHand : IAsyncDisposable
     {
         await _servers[old.Name].DisposeAsync();
         await using var server = Manage(_playground, old);
-        await server.Replication.FollowAsync(new Engine.State.UpstreamAddress(targetName, target.Host, target.Port), cancellationToken);
+        await server.Replication.FollowAsync(new Engine.Cluster.UpstreamAddress(targetName, target.Host, target.Port), cancellationToken);
         _servers[old.Name] = await OpenAsync(old, cancellationToken);
     }
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Npgsql;
 using PgCluster.Client;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 
 namespace PgCluster.Bench.Failover;
 

@@ -1,6 +1,6 @@
 using PgCluster.Bench.Hosts;
-using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Bench.Faults;
 

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using PgCluster.Agent.Grpc;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Bench.Observation;

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using PgCluster;
 using PgCluster.Bench;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Replication;
 
 // How long the plan of a large cluster takes, beside the least that whoever plans has to do: put the same members in order once.
 const double AllowedMs = 20;

@@ -3,7 +3,7 @@ using System.Globalization;
 using Npgsql;
 using PgCluster.Bench.Hosts;
 using PgCluster.Client;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Measurement;
 using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Bench.Unplanned;

@@ -1,5 +1,4 @@
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Adapters;
 

@@ -5,8 +5,7 @@ using System.Text;
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Client;
 

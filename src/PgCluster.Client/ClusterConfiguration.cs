@@ -1,5 +1,4 @@
 using PgCluster.Adapters.Toml;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Client;
 

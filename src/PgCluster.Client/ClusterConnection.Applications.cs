@@ -1,5 +1,5 @@
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Client;
 

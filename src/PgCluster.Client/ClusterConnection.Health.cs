@@ -1,12 +1,11 @@
 using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Engine;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Client;
 

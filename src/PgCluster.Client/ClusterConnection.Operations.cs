@@ -1,7 +1,11 @@
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Activity;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Daemons;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.Maintenance;
+using PgCluster.Engine.Features.Membership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

@@ -1,11 +1,13 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.Membership;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

@@ -1,8 +1,7 @@
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.PgBouncer;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;

@@ -4,12 +4,10 @@ using PgCluster.Adapters.Pacemaker;
 using PgCluster.Adapters.Patroni;
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Managers.Native;
+using PgCluster.Engine.Managers.Pacemaker;
+using PgCluster.Engine.Managers.Patroni;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.Patroni;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

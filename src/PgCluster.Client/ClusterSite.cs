@@ -1,9 +1,8 @@
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text;
 using PgCluster.Adapters.Toml;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Client;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Configuration;
-
 namespace PgCluster.Client;
 
 /// <summary>Pauses, resumes and restarts single poolers.</summary>

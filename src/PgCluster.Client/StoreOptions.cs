@@ -1,7 +1,6 @@
 using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Client;
 

@@ -1,9 +1,6 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine;
 

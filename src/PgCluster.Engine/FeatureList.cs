@@ -1,9 +1,9 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Archive;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Features.Switchover;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine;
 
@@ -12,5 +12,5 @@ internal static class FeatureList
 {
     /// <summary>The first duty that has a step for the server decides.</summary>
     public static IReadOnlyList<Feature> All { get; } =
-        [new ArchiveFeature(), new MajorUpgradeFeature(), new BackupsFeature(), new SettingsFeature(), new MovesFeature()];
+        [new ArchiveFeature(), new MajorUpgradeFeature(), new BackupsFeature(), new SettingsFeature(), new SwitchoverFeature()];
 }

@@ -2,7 +2,8 @@ using System.Globalization;
 using System.Text;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Poolers;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Playground;
 

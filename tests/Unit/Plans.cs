@@ -1,6 +1,9 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Daemons;
+using PgCluster.Engine.Features.Maintenance;
+using PgCluster.Engine.Features.Membership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Replication;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit;

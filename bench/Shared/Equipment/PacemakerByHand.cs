@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Managers.Pacemaker;
 using PgCluster.Playground;
 using PgCluster.Playground.Hosts;
 using PgCluster.Playground.Pacemaker;

@@ -1,5 +1,6 @@
 using Npgsql;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Store;
 using PgCluster.Playground;
 
 namespace PgCluster.Bench.Hosts;

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text.Json;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
 

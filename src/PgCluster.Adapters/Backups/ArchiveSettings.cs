@@ -5,7 +5,7 @@ namespace PgCluster.Adapters.Backups;
 /// <summary>Points the server's WAL archiving to the repository. A command that an administrator has set is never changed.</summary>
 internal sealed class ArchiveSettings(ServerInstance server, ServerSql db, ServerSettings settings, PgBackRest engine)
 {
-    /// <inheritdoc cref="Engine.Ports.IBackupRepository.ConfigureServerAsync"/>
+    /// <inheritdoc cref="Engine.Features.Backups.IBackupRepository.ConfigureServerAsync"/>
     internal async Task<string?> ApplyAsync(bool hasOtherOwner, CancellationToken cancellationToken)
     {
         await engine.ReadVersionAsync(cancellationToken);

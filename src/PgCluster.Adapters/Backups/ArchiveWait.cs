@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Archive;
 using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Adapters.Backups;

@@ -1,8 +1,8 @@
+using PgCluster.Adapters.Archive;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
 

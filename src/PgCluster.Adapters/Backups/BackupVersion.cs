@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Backups;
 
@@ -18,7 +17,7 @@ internal sealed class BackupVersion(ServerInstance server, int? major)
 
     internal static BackupVersion Of(ServerInstance server, string copy) => new(server, PostgresBinaries.ReadMajor(copy));
 
-    /// <inheritdoc cref="Engine.Ports.IBackupAgent.RequireVersionAsync"/>
+    /// <inheritdoc cref="Engine.Features.Backups.IBackupAgent.RequireVersionAsync"/>
     internal async Task RequireAsync(bool asOwnServer, CancellationToken cancellationToken)
     {
         await Programs.VerifyProgramsAsync(cancellationToken);

@@ -3,8 +3,8 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
 

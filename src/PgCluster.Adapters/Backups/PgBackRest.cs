@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Adapters.Backups;
 

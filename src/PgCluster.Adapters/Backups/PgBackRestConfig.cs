@@ -1,7 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Adapters.Backups;
 

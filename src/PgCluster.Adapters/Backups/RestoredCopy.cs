@@ -1,9 +1,9 @@
 using System.Globalization;
+using PgCluster.Adapters.Archive;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
 

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 

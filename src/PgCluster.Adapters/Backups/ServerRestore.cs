@@ -1,8 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
 

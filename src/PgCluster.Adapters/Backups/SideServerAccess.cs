@@ -1,6 +1,7 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Rules;
+using PgCluster.Adapters.Settings;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Adapters.Backups;
 

@@ -1,8 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 
@@ -19,7 +17,7 @@ internal sealed class StandbyCopy(ServerInstance server, UpstreamConfig upstream
 
     private readonly RestorePlaces _places = new(server);
 
-    /// <inheritdoc cref="IServerRestore.CopySideServerAsync"/>
+    /// <inheritdoc cref="Engine.Features.Backups.IServerRestore.CopySideServerAsync"/>
     internal async Task TakeAsync(
         string restoreId, UpstreamAddress node, RestoredServer source, Action<string> progress, CancellationToken cancellationToken)
     {

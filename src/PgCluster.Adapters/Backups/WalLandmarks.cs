@@ -1,8 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
 

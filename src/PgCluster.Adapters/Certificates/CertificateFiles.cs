@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Adapters.Certificates;

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Adapters.Certificates;

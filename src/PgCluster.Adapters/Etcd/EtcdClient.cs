@@ -1,8 +1,7 @@
-using Microsoft.Extensions.Logging;
 using Etcdserverpb;
 using Grpc.Core;
+using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

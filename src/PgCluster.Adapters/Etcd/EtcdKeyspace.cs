@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

@@ -1,7 +1,6 @@
 using Etcdserverpb;
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Etcdserverpb;
 using Google.Protobuf;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

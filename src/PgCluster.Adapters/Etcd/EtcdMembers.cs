@@ -1,7 +1,6 @@
 using System.Globalization;
 using Etcdserverpb;
 using Grpc.Core;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

@@ -20,7 +20,7 @@ internal sealed record EtcdOptions : GrpcConnectionOptions
     /// <summary>Reads <see cref="Password"/> for each login; null for a fixed one.</summary>
     internal Func<string>? ReadPassword { get; init; }
 
-    /// <inheritdoc cref="Engine.State.IClusterStore.Author"/>
+    /// <inheritdoc cref="Engine.Store.IClusterStore.Author"/>
     public string? Author { get; init; }
 
     /// <summary>How long a request may take, all its tries on all endpoints together.</summary>

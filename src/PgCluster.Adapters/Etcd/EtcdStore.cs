@@ -3,7 +3,6 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using Mvccpb;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

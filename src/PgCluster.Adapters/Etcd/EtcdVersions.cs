@@ -1,6 +1,5 @@
 using System.Text.Json;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

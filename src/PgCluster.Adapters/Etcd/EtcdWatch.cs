@@ -4,7 +4,6 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

@@ -1,7 +1,6 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Mvccpb;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

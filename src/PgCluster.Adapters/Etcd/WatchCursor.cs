@@ -1,6 +1,5 @@
 using Etcdserverpb;
 using Mvccpb;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

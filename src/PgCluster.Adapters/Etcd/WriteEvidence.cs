@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>What became of a write whose answer never came.</summary>

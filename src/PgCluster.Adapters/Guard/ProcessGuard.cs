@@ -2,9 +2,7 @@ using System.Globalization;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Leadership;
 
 namespace PgCluster.Adapters.Guard;
 

@@ -6,8 +6,7 @@ using MailKit.Net.Smtp;
 using MailKit.Security;
 using MimeKit;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
+using PgCluster.Engine.Features.Notifications;
 
 namespace PgCluster.Adapters.Notifications;
 

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
+using PgCluster.Engine.Features.Notifications;
 
 namespace PgCluster.Adapters.Notifications;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Adapters.Pacemaker;
 

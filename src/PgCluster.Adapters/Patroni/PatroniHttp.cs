@@ -1,8 +1,7 @@
 using System.Net.Security;
 using System.Text;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Patroni;
+using PgCluster.Engine.Managers.Patroni;
 
 namespace PgCluster.Adapters.Patroni;
 

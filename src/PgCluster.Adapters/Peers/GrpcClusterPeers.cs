@@ -1,9 +1,15 @@
 using System.Collections.Concurrent;
 using System.Net.Sockets;
 using Grpc.Core;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
+using PgCluster.Adapters.MajorUpgrade;
+using PgCluster.Adapters.Settings;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Daemons;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Protos.V1;
 
@@ -23,7 +29,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
 
     public ILeaseGrantor Grantor(string name) => new GrpcLeaseGrantor(new LeaseGrantor.LeaseGrantorClient(Agent(name)));
 
-    public IOperationHost Operations(string name) => new GrpcOperationHost(name, new OperationHost.OperationHostClient(Agent(name)));
+    public IOperationHost Operations(string name) => new GrpcOperationHost(name, new Protos.V1.OperationHost.OperationHostClient(Agent(name)));
 
     public ISettingsAgent Settings(string name) => new GrpcSettingsAgent(name, new SettingsAgent.SettingsAgentClient(Agent(name)));
 

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Daemons;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

@@ -1,8 +1,8 @@
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Ports;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

@@ -1,6 +1,6 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Replication;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

@@ -1,11 +1,10 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Delegation;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>The operations of a node's agent over gRPC.</summary>
-internal sealed class GrpcOperationHost(string node, OperationHost.OperationHostClient host) : IOperationHost
+internal sealed class GrpcOperationHost(string node, Protos.V1.OperationHost.OperationHostClient host) : IOperationHost
 {
     public async Task<bool> StartAsync(OperationOrder order, CancellationToken cancellationToken) =>
         (await host.StartOperationAsync(new() { OrderJson = order.ToJson() }, cancellationToken: cancellationToken)).Started;

@@ -3,7 +3,6 @@ using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Grpc.Net.Client;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Configuration;
 using PgCluster.Protos.Pgcm;
 
 namespace PgCluster.Adapters.Peers;

@@ -1,6 +1,4 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Replication;
 using Wire = PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using PgCluster.Engine.Configuration;
 using PgCluster.Protos.Pgcm;
 
 namespace PgCluster.Adapters.Peers;

@@ -2,10 +2,10 @@ using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Adapters.PgBouncer;
 

@@ -2,9 +2,10 @@ using System.Security.Cryptography;
 using System.Text;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Adapters.PgBouncer;
 

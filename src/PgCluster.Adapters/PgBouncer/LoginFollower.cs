@@ -1,8 +1,7 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Adapters.PgBouncer;
 

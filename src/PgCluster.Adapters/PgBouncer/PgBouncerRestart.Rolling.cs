@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Adapters.PgBouncer;
 

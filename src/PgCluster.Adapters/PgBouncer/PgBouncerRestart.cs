@@ -1,8 +1,7 @@
 using System.Collections;
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 using OsProcess = System.Diagnostics.Process;
 
 namespace PgCluster.Adapters.PgBouncer;

@@ -1,6 +1,4 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Adapters.PgBouncer;
 

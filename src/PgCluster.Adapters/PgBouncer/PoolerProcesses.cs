@@ -1,5 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Adapters.PgBouncer;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Configuration;
-
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Where the PostgreSQL of this machine is and how it is talked to.</summary>

@@ -1,8 +1,13 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Archive;
 using PgCluster.Adapters.Backups;
+using PgCluster.Adapters.MajorUpgrade;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Adapters.Settings;
+using PgCluster.Engine.Features.Archive;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Npgsql;
+using PgCluster.Adapters.Archive;
+using PgCluster.Adapters.Settings;
 
 namespace PgCluster.Adapters.Postgres;
 

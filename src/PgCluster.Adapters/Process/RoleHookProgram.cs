@@ -1,6 +1,4 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Adapters.Process;
 

@@ -1,5 +1,4 @@
 using System.Collections;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Adapters.Toml;
 

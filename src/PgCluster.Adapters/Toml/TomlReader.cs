@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using System.Text.Unicode;
-using PgCluster.Engine.Configuration;
 using Tomlyn;
 using Tomlyn.Parsing;
 using Tomlyn.Syntax;

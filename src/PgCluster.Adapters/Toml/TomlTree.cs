@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using Tomlyn;
 using Tomlyn.Syntax;
 

@@ -1,5 +1,8 @@
 using System.CommandLine;
 using System.Globalization;
+using PgCluster.Agent.Backups;
+using PgCluster.Agent.MajorUpgrade;
+using PgCluster.Agent.Settings;
 
 namespace PgCluster.Agent.Commands;
 

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Commands;
 

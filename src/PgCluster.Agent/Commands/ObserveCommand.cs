@@ -1,6 +1,5 @@
 using System.CommandLine;
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Commands;
 

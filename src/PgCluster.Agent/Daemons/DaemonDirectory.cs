@@ -1,7 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Daemons;
 
 namespace PgCluster.Agent.Daemons;
 

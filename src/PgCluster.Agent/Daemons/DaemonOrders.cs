@@ -1,8 +1,8 @@
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Daemons;
+using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Agent.Daemons;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Daemons;
+using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Agent.Daemons;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Daemons;
 

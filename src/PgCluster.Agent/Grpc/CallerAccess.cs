@@ -2,9 +2,9 @@ using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Rules;
 
 namespace PgCluster.Agent.Grpc;
 

@@ -1,9 +1,8 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Hosts;
 using PgCluster.Agent.Daemons;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Maintenance;
+using PgCluster.Engine.Node;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -5,8 +5,7 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Node;
 using PgCluster.Handoff;
 
 namespace PgCluster.Agent.Hosting;

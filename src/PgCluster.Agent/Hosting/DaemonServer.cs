@@ -19,8 +19,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Agent.Grpc;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Maintenance;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -2,12 +2,17 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Agent.Backups;
+using PgCluster.Agent.MajorUpgrade;
 using PgCluster.Agent.Services;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Native;
+using PgCluster.Agent.Settings;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Managers.Native;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -4,10 +4,9 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Commands;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Node;
 
 namespace PgCluster.Agent.Hosting;
 

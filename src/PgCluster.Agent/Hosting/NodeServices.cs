@@ -4,11 +4,9 @@ using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Protos.V1;
 

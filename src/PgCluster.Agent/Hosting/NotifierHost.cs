@@ -3,9 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Notifications;
 using PgCluster.Client;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
-using PgCluster.Engine.Ports;
+using PgCluster.Engine.Features.Notifications;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -4,9 +4,7 @@ using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -2,11 +2,9 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Poolers;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Hosting;

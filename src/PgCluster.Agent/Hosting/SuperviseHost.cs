@@ -3,7 +3,6 @@ using PgCluster.Adapters.Etcd;
 using PgCluster.Agent.Pacemaker;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -1,8 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Poolers;
 using PgCluster.Handoff;
 
 namespace PgCluster.Agent.Hosting;

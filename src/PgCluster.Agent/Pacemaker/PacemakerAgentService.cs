@@ -1,7 +1,6 @@
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
-using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Managers.Pacemaker;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Pacemaker;

@@ -1,6 +1,6 @@
 using Grpc.Core;
 using PgCluster.Agent.Services;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Agent.Pacemaker;
 

@@ -2,9 +2,7 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Pacemaker;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Managers.Pacemaker;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Pacemaker;

@@ -1,8 +1,6 @@
 using PgCluster.Adapters;
 using PgCluster.Adapters.Process;
 using PgCluster.Adapters.Toml;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

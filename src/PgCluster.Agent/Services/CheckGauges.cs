@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

@@ -2,10 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters;
 using PgCluster.Adapters.PgBouncer;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Agent.Services;
 

@@ -1,8 +1,6 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Agent.Services;
 

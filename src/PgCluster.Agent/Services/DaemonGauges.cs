@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Certificates;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
+using PgCluster.Engine.Features.Notifications;
 
 namespace PgCluster.Agent.Services;
 

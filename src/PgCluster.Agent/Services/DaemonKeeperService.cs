@@ -2,7 +2,7 @@ using Grpc.Core;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Daemons;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;

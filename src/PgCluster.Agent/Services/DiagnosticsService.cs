@@ -5,10 +5,9 @@ using PgCluster.Adapters.Notifications;
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;

@@ -1,7 +1,6 @@
 using Grpc.Core;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

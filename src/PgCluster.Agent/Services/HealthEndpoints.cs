@@ -1,9 +1,8 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Agent.Services;

@@ -1,7 +1,6 @@
-using PgCluster.Engine.Agent;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

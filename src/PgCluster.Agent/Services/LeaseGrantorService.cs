@@ -1,5 +1,4 @@
 using Grpc.Core;
-using PgCluster.Engine.Ports;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;

@@ -2,11 +2,12 @@ using System.Security.Cryptography;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using PgCluster.Agent.Backups;
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Events;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Notifications;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

@@ -3,12 +3,11 @@ using System.Text.Json;
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Grpc;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Replication;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;

@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 
 namespace PgCluster.Agent.Services;

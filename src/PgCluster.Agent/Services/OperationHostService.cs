@@ -1,12 +1,12 @@
 using Grpc.Core;
 using PgCluster.Agent.Grpc;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Delegation;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;
 
 /// <summary>Serves the operations that this agent runs for clients.</summary>
-internal sealed class OperationHostService(Engine.Operations.OperationHost host) : OperationHost.OperationHostBase
+internal sealed class OperationHostService(Engine.Features.Delegation.OperationHost host) : Protos.V1.OperationHost.OperationHostBase
 {
     public override async Task<StartOperationResponse> StartOperation(StartOperationRequest request, ServerCallContext context) => new()
     {

@@ -1,7 +1,7 @@
 using Google.Protobuf.WellKnownTypes;
 using Grpc.Core;
 using PgCluster.Agent.Grpc;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Poolers;
 using PgCluster.Protos.Pgcm;
 
 namespace PgCluster.Agent.Services;

@@ -1,8 +1,6 @@
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;

@@ -1,9 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Agent.Services;
 

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Patroni;
 using PgCluster.Adapters.Toml;
+using PgCluster.Engine.Managers.Patroni;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Patroni;
 
 namespace PgCluster.Client;
 

@@ -1,4 +1,3 @@
-using PgCluster.Engine.State;
 using static System.FormattableString;
 using static PgCluster.Client.Pictures.Html;
 

@@ -7,7 +7,7 @@ internal static class SlotName
     public const string Prefix = "pgcluster_";
 
     /// <summary>
-    /// See <see cref="Engine.Rules.SlotHorizon"/>. No node has this slot, because a node's name begins with a letter or digit.
+    /// See <see cref="Engine.Replication.SlotHorizon"/>. No node has this slot, because a node's name begins with a letter or digit.
     /// </summary>
     public const string Anchor = Prefix + "_anchor";
 

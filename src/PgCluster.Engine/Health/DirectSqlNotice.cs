@@ -1,5 +1,3 @@
-using PgCluster.Engine.Rules;
-
 namespace PgCluster.Engine.Health;
 
 /// <summary>Says, once for each cause, that servers cannot be asked from here: then a split brain would go unseen.</summary>

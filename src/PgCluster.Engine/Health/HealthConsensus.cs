@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Engine.Health;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Health;
 
 /// <summary>

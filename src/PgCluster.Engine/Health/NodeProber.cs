@@ -1,7 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Health;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Configuration;
-
 namespace PgCluster.Engine.Health;
 
 /// <summary>What an observer without a PostgreSQL may be called.</summary>

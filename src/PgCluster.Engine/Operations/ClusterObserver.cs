@@ -1,8 +1,6 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Operations;
 

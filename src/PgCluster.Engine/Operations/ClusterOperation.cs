@@ -1,7 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Engine.Operations;
 

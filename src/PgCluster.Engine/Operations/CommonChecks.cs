@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>The checks that most operations run before they start.</summary>

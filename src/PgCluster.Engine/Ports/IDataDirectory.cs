@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Ports;
 
 /// <summary>The files of the local server, accessed without the server.</summary>

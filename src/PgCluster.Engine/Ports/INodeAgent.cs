@@ -1,5 +1,5 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Ports;
 
@@ -112,7 +112,7 @@ internal interface INodeAgent : ICommonNodeAgent
 
     /// <summary>
     /// Decides the operation in etcd in favor of this node, promotes the server and publishes its address. Throws
-    /// the <see cref="Rules.LeaseAdmission.Refusal"/> or <see cref="Reason.LockLost"/> if the decision is not written.
+    /// the <see cref="Engine.Leadership.LeaseAdmission.Refusal"/> or <see cref="Reason.LockLost"/> if the decision is not written.
     /// </summary>
     Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken);
 

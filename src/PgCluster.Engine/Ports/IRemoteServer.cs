@@ -1,4 +1,4 @@
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Engine.Ports;
 

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Engine.Ports;
 

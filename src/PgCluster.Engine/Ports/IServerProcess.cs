@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Ports;
 
 /// <summary>The postmaster of the local server and its child processes.</summary>

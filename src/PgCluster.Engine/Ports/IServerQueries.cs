@@ -1,6 +1,3 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Ports;
 
 /// <summary>Statements that the agent runs for operations.</summary>

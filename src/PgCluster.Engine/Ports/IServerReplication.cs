@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Ports;
 
 /// <summary>The role of the local server, and the upstream that it streams from.</summary>

@@ -1,13 +1,10 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Ports;
 
 /// <summary>Turns the local data directory into that of a standby, by a rewind or a base backup.</summary>
 internal interface IStandbySource
 {
     /// <summary>
-    /// Collects the input of <see cref="RejoinRule"/>: first from this server, running or not, and then from the upstream, which must
+    /// Collects the input of <see cref="Engine.Replication.RejoinRule"/>: first from this server, running or not, and then from the upstream, which must
     /// respond. It uses a replication connection (IDENTIFY_SYSTEM), and reads the timeline history file as the superuser.
     /// </summary>
     Task<RejoinSituation> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken);

@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Hosts;
 

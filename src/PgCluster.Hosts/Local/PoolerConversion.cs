@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;
 

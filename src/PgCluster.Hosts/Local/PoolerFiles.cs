@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.PgBouncer;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;
 

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Node;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Keeps the cluster's hosts in this server's pg_hba.conf, unless the agent manages that file.</summary>

@@ -1,4 +1,6 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;
 

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Poolers;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Takes hosts to a running cluster: with new servers, with the data of a backup, or with the servers that run on them.</summary>

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Access;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Makes the hosts match the cluster directory.</summary>

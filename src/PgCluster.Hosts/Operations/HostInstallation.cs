@@ -1,3 +1,5 @@
+using PgCluster.Engine.Access;
+
 namespace PgCluster.Hosts;
 
 /// <summary>

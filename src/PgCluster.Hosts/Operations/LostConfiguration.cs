@@ -1,3 +1,8 @@
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Gives a new cluster what the repository records of a lost one, before its data is restored.</summary>

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Poolers;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Recognizes a pooler's template that no administrator has edited.</summary>

@@ -1,3 +1,6 @@
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Node;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Adds and removes the lines for a host in a pg_hba.conf that the agents do not manage.</summary>

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Access;
+
 namespace PgCluster.Hosts;
 
 /// <summary>What a host must offer, and what must not be in use on it.</summary>

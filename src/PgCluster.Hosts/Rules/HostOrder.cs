@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Hosts;
 

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Access;
+
 namespace PgCluster.Hosts;
 
 /// <summary>What the configuration declares for one host: a node, a witness or a separate pooler.</summary>

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Node;
+
 namespace PgCluster.Hosts;
 
 /// <summary>The content of the files that <c>pgcluster host setup</c> derives from the configuration.</summary>

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Hosts;
 

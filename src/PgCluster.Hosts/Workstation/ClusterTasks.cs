@@ -1,4 +1,6 @@
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Hosts;

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Access;
+
 namespace PgCluster.Hosts;
 
 /// <summary>The hosts that an operation works on, and the orders that give them the state of the cluster directory.</summary>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Hosts;
@@ -106,7 +107,7 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
 
     /// <summary>The configuration with the nodes that etcd records.</summary>
     public Task<ClusterConfig> ReadMembershipAsync(CancellationToken cancellationToken) =>
-        UseAsync(async store => MemberOverlay.Apply(folder.Config, await Engine.State.Members.ReadAsync(store, cancellationToken)));
+        UseAsync(async store => MemberOverlay.Apply(folder.Config, await Engine.Cluster.Members.ReadAsync(store, cancellationToken)));
 
     // The first connections of a process are slow, and no lease depends on these calls.
     private async Task<T> UseAsync<T>(Func<EtcdStore, Task<T>> call)

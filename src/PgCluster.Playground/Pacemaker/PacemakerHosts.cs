@@ -1,7 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Managers.Pacemaker;
 using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Playground.Pacemaker;

@@ -1,9 +1,8 @@
 using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Postgres;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Logs;

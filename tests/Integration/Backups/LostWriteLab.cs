@@ -2,8 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Postgres;
 

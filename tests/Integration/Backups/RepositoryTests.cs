@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Events;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Events;
+using PgCluster.Engine.Features.Notifications;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Backups;

@@ -1,6 +1,7 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

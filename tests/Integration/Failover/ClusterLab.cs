@@ -8,8 +8,9 @@ using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;
 

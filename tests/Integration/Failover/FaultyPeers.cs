@@ -1,7 +1,13 @@
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Daemons;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Integration.Failover;
 

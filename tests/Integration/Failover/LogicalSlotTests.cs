@@ -3,7 +3,7 @@ using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Replication;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

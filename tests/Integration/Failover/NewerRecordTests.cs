@@ -1,4 +1,5 @@
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

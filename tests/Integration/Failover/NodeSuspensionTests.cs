@@ -3,7 +3,7 @@ using System.Net;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -6,7 +6,7 @@ using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Tests.Integration.Fixtures;
 using Empty = PgCluster.Protos.Pgcm.Empty;

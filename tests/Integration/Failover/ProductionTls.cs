@@ -1,9 +1,9 @@
 using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

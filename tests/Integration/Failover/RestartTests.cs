@@ -2,9 +2,10 @@ using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -82,7 +82,7 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
         // Without this standby no election has a quorum.
         await lab.PowerOffAsync(nodes[1]);
         await Poll.UntilAsync(
-            "its report has expired", async () => await lab.Store.GetAsync(Engine.State.StoreKeys.Nodes + nodes[1], Token) is null);
+            "its report has expired", async () => await lab.Store.GetAsync(Engine.Store.StoreKeys.Nodes + nodes[1], Token) is null);
         using (await CrashAndHoldRecoveryAsync(lab, nodes[0]))
         {
             await KeepsItsPostmasterAsync(lab, nodes[0]);

@@ -2,7 +2,7 @@ using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Fixtures;
 using Process = System.Diagnostics.Process;

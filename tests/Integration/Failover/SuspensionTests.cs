@@ -22,7 +22,7 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         // lead.
         var postmaster = lab.Postmaster(primary);
         await lab.KillAsync("agent-" + primary);
-        await Poll.UntilAsync("the lease has ended", async () => await lab.Store.GetAsync(Engine.State.StoreKeys.Leader, Token) is null);
+        await Poll.UntilAsync("the lease has ended", async () => await lab.Store.GetAsync(Engine.Store.StoreKeys.Leader, Token) is null);
         Assert.True(postmaster.IsRunning, "the guard stopped the primary of a suspended cluster");
         Assert.Equal(lab.PortOf(primary), await lab.WriteThroughAsync("app"));
 
@@ -46,7 +46,7 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         await lab.WaitUntilSoundAsync();
         Assert.Equal((primary, postmaster), (await lab.PrimaryAsync(), lab.Postmaster(primary)));
         await Poll.UntilAsync("the leader is guarded again", async () =>
-            Engine.State.LastLeader.FromJson((await lab.Store.GetAsync(Engine.State.StoreKeys.LastLeader, Token))?.Value)
+            Engine.Cluster.LastLeader.FromJson((await lab.Store.GetAsync(Engine.Store.StoreKeys.LastLeader, Token))?.Value)
                 is { Unguarded: false });
 
         // Beside these it may have that nobody could take over.

@@ -1,6 +1,6 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Fixtures;
 

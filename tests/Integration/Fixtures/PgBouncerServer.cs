@@ -2,7 +2,7 @@ using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Poolers;
 using PgCluster.Playground;
 
 namespace PgCluster.Tests.Integration.Fixtures;

@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

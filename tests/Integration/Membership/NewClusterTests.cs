@@ -1,8 +1,10 @@
 using System.Runtime.Versioning;
 using Npgsql;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Membership;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
+using PgCluster.Engine.Features.Notifications;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Notifications;

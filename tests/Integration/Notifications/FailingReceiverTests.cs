@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Client;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Notifications;

@@ -1,6 +1,6 @@
 using PgCluster.Adapters.Notifications;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
+using PgCluster.Engine.Features.Notifications;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Notifications;

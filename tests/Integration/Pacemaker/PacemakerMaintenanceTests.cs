@@ -97,5 +97,5 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
         Assert.False((await ReadAsync()).Nodes.Single(n => n.Name == primary).InStandby);
     }
 
-    private Task<Engine.Pacemaker.Cib> ReadAsync() => PacemakerHosts.ReadAsync(cluster.Hosts.DatabaseHosts[0], Token);
+    private Task<Engine.Managers.Pacemaker.Cib> ReadAsync() => PacemakerHosts.ReadAsync(cluster.Hosts.DatabaseHosts[0], Token);
 }

@@ -3,7 +3,7 @@ using Grpc.Net.Client;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Protos.V1;
 using PgCluster.Tests.Integration.Fixtures;

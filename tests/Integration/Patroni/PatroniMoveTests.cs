@@ -1,6 +1,6 @@
 using PgCluster.Client;
-using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Patroni;

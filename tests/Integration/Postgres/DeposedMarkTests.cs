@@ -1,7 +1,7 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

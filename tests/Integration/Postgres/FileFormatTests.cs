@@ -1,6 +1,8 @@
 using System.Text.Json;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Rules;
+using PgCluster.Adapters.Settings;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Cluster;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -2,8 +2,9 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using Npgsql;
+using PgCluster.Adapters.Measurement;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;

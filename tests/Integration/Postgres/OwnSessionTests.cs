@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;

@@ -4,7 +4,7 @@ using Npgsql;
 using PgCluster.Adapters.Guard;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;

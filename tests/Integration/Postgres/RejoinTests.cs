@@ -3,9 +3,9 @@ using System.Globalization;
 using System.Net.Sockets;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -1,6 +1,6 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -1,8 +1,8 @@
 using System.Net;
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;

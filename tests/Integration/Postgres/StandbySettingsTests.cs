@@ -1,9 +1,9 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -1,7 +1,7 @@
 using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

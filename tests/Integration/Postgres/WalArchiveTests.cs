@@ -1,7 +1,8 @@
+using PgCluster.Adapters.Archive;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Replication;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Npgsql;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 using static PgCluster.Tests.Integration.Settings.SettingsLab;
 

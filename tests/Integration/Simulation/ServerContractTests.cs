@@ -1,8 +1,8 @@
 using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Postgres;
 using PgCluster.Tests.Simulation.Contracts;
 

@@ -1,11 +1,12 @@
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Managers.Native;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Tests.Simulation.Cluster;
 

@@ -1,6 +1,10 @@
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.Maintenance;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
 
 namespace PgCluster.Tests.Simulation.Cluster;

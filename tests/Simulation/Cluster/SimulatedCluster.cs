@@ -1,7 +1,6 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Replication;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Oracles;
 using PgCluster.Tests.Simulation.Pooling;

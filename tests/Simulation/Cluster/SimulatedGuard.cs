@@ -1,4 +1,3 @@
-using PgCluster.Engine.Ports;
 using PgCluster.Tests.Simulation.Postgres;
 
 namespace PgCluster.Tests.Simulation.Cluster;

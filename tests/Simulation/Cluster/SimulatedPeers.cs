@@ -1,5 +1,9 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Ports;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Daemons;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
 
 namespace PgCluster.Tests.Simulation.Cluster;
 

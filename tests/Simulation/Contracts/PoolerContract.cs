@@ -1,5 +1,3 @@
-using PgCluster.Engine.Ports;
-
 namespace PgCluster.Tests.Simulation.Contracts;
 
 /// <summary>A pooler in transaction mode in front of a primary.</summary>

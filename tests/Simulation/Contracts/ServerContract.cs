@@ -1,8 +1,6 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Simulation.Contracts;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;

@@ -1,6 +1,5 @@
-using PgCluster.Engine.State;
-using static PgCluster.Engine.State.StoreCondition;
-using static PgCluster.Engine.State.StoreOperation;
+using static PgCluster.Engine.Store.StoreCondition;
+using static PgCluster.Engine.Store.StoreOperation;
 
 namespace PgCluster.Tests.Simulation.Contracts;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Tests.Simulation.Etcd;
 
 /// <summary>An etcd cluster as one linearizable service. Without a quorum its process is frozen.</summary>

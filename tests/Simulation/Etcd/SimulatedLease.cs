@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Tests.Simulation.Etcd;
 
 /// <summary>A lease that is renewed six times within its length, as the real client does it.</summary>

@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Etcd;
 

@@ -1,6 +1,5 @@
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Maintenance;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Oracles;
 

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Simulation.Cluster;
 
 namespace PgCluster.Tests.Simulation.Faults;

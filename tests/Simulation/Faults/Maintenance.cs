@@ -1,6 +1,6 @@
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 
 namespace PgCluster.Tests.Simulation.Faults;

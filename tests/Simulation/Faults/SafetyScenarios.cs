@@ -1,6 +1,4 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
 

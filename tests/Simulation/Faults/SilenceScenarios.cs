@@ -1,4 +1,3 @@
-using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 
 namespace PgCluster.Tests.Simulation.Faults;

@@ -1,5 +1,6 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Tests.Simulation.Etcd;
 
 namespace PgCluster.Tests.Simulation.Oracles;

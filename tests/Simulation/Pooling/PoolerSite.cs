@@ -1,8 +1,4 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Postgres;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

@@ -1,6 +1,3 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
-
 namespace PgCluster.Tests.Simulation.Postgres;
 
 internal sealed class ReplicationPort(ServerAccess access, ProcessPort process) : IServerReplication, IServerSettings

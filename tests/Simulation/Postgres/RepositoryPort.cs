@@ -1,5 +1,4 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

@@ -1,6 +1,5 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

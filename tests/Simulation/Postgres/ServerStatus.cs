@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Tests.Simulation.Postgres;
 
 /// <summary>What a probe finds.</summary>

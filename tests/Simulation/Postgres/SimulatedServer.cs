@@ -1,5 +1,7 @@
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Archive;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

@@ -1,6 +1,4 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

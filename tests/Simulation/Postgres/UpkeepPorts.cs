@@ -1,7 +1,6 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Archive;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Tests.Simulation.Postgres;
 
 /// <summary>A WAL record, and through its predecessors all WAL up to it. Two records at one position are different WAL.</summary>

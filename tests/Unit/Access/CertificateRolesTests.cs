@@ -1,7 +1,7 @@
 using System.Net;
 using Google.Protobuf.Reflection;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Tests.Unit.Access;

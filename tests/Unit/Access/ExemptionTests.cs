@@ -1,5 +1,6 @@
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Access;
 

@@ -1,5 +1,6 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Tests.Unit.Access;
 

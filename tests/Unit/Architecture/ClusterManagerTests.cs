@@ -5,7 +5,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Architecture;
 
-/// <summary>Code uses <see cref="IClusterManager"/> or asks for a capability, so that a new manager is never taken for another.</summary>
+/// <summary>Code uses <see cref="Engine.Operations.IClusterManager"/> or asks for a capability, so that a new manager is never taken for another.</summary>
 public sealed partial class ClusterManagerTests
 {
     // Beside the managers' own folders, only these paths below src/ may name a manager.
@@ -25,10 +25,10 @@ public sealed partial class ClusterManagerTests
         "PgCluster.Engine/Configuration/PgcmFile.cs",
 
         // A property of a stored record.
-        "PgCluster.Engine/State/Nodes/NodeReport.cs",
+        "PgCluster.Engine/Cluster/Nodes/NodeReport.cs",
 
         // The default and the help of the flag --manager.
-        "PgCluster.Agent/Commands/PlaygroundCommand.cs",
+        "PgCluster.Agent/Commands/Playground/PlaygroundCommand.cs",
     ];
 
     [Fact]

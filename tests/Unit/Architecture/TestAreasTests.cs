@@ -31,10 +31,10 @@ public sealed class TestAreasTests
             .Any(pattern => FileSystemName.MatchesSimpleExpression(pattern, $"PgCluster.Tests.Unit.{area}{suffix}")))));
 
     [Theory]
-    [InlineData("src/PgCluster.Engine/Rules/Roles/RoleRule.cs", "Roles")]
-    [InlineData("src/PgCluster.Engine/Rules/Rejoin/RejoinRule.cs", "Rejoin", "Postgres")]
+    [InlineData("src/PgCluster.Engine/Replication/Rules/Roles/RoleRule.cs", "Roles")]
+    [InlineData("src/PgCluster.Engine/Replication/Rules/Rejoin/RejoinRule.cs", "Rejoin", "Postgres")]
     [InlineData("src/PgCluster.Agent/Program.cs", "Failover", "Upgrade")]
-    [InlineData("tests/Integration/Etcd/EtcdLockTests.cs", "Etcd")]
+    [InlineData("tests/Integration/Store/Etcd/EtcdLockTests.cs", "Etcd")]
     [InlineData("tests/Pester/Daemons.Tests.ps1", "Upgrade")]
     [InlineData("README.md")]
     public void A_file_touches(string file, params string[] areas) => Assert.Equal(areas, TestAreas.Of(file, Areas));

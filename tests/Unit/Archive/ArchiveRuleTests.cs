@@ -1,5 +1,6 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Archive;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Unit.Archive;
 

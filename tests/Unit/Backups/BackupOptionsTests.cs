@@ -1,5 +1,5 @@
-using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Tests.Unit.Backups;
 

@@ -1,7 +1,7 @@
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Node;
 using static PgCluster.Tests.Unit.Backups.Archives;
 
 namespace PgCluster.Tests.Unit.Backups;

@@ -1,6 +1,5 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Backups;
 using static PgCluster.Tests.Unit.Backups.Archives;
 
 namespace PgCluster.Tests.Unit.Backups;

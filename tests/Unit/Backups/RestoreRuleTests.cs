@@ -1,6 +1,6 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Node;
 
 namespace PgCluster.Tests.Unit.Backups;
 

@@ -1,7 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Tests.Unit.Backups;
 

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Tests.Unit.Backups;
 

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 using static PgCluster.Tests.Unit.Backups.Archives;
 
 namespace PgCluster.Tests.Unit.Backups;

@@ -2,10 +2,10 @@ using System.Collections.Concurrent;
 using System.Threading.Channels;
 using NSubstitute;
 using PgCluster.Client;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Health;
 using PgCluster.Tests.Unit.Support;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Daemons;
+using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Tests.Unit.Daemons;
 

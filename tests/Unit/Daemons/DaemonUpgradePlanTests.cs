@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 

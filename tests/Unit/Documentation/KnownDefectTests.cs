@@ -1,4 +1,4 @@
-using PgCluster.Engine.Rules;
+using PgCluster.Engine;
 using PgCluster.Tests.Unit.Architecture;
 
 namespace PgCluster.Tests.Unit.Documentation;

@@ -1,8 +1,8 @@
 using System.Threading.Channels;
 using NSubstitute;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Events;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Health;
 using PgCluster.Tests.Unit.Support;
 

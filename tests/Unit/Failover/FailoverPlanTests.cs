@@ -1,7 +1,8 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Failover;
 

@@ -1,7 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Replication;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Failover;

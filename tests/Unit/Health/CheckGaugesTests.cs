@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Agent.Services;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

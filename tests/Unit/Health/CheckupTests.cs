@@ -1,9 +1,11 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

@@ -1,6 +1,6 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Health;
 

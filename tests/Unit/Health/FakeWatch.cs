@@ -1,5 +1,5 @@
 using System.Threading.Channels;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Health;
 

@@ -1,8 +1,8 @@
 using FsCheck;
 using FsCheck.Fluent;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

@@ -1,10 +1,11 @@
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

@@ -1,6 +1,6 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Health;
 

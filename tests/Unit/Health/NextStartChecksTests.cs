@@ -1,7 +1,7 @@
 using PgCluster.Adapters.Hosts;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Health;
 

@@ -1,5 +1,5 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

@@ -1,8 +1,8 @@
 using System.Net;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Health;
 

@@ -1,8 +1,9 @@
 using NSubstitute;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

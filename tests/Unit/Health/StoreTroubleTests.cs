@@ -1,5 +1,5 @@
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

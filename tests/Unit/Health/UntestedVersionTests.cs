@@ -1,10 +1,11 @@
 using Microsoft.Extensions.Logging;
 using NSubstitute;
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

@@ -1,5 +1,5 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Health;
 

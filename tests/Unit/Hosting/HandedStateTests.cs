@@ -1,6 +1,7 @@
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Poolers;
 using PgCluster.Handoff;
 
 namespace PgCluster.Tests.Unit.Hosting;

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Hosting;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Hosting;
 

@@ -1,8 +1,8 @@
 using System.Text;
 using PgCluster.Adapters.Toml;
-using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
 using PgCluster.Hosts;
 using PgCluster.Tests.Unit.Architecture;
 

@@ -1,4 +1,5 @@
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Poolers;
 using PgCluster.Hosts;
 
 namespace PgCluster.Tests.Unit.Hosts;

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Maintenance;
 
 namespace PgCluster.Tests.Unit.Hosts;
 

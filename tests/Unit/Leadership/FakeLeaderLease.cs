@@ -1,4 +1,4 @@
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Leadership;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Leadership;

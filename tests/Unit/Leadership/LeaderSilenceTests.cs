@@ -1,6 +1,6 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Leadership;

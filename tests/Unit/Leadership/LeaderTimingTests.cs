@@ -1,4 +1,4 @@
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Leadership;
 
 namespace PgCluster.Tests.Unit.Leadership;
 

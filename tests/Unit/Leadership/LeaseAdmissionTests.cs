@@ -1,6 +1,8 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Leadership;
 

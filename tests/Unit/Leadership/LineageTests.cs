@@ -1,5 +1,8 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Unit.Leadership;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Leadership;
 
 namespace PgCluster.Tests.Unit.Leadership;
 

@@ -1,8 +1,9 @@
 using NSubstitute;
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Leadership;

@@ -1,6 +1,7 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Maintenance;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Maintenance;

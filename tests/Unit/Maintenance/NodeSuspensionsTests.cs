@@ -1,4 +1,4 @@
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 
 namespace PgCluster.Tests.Unit.Maintenance;
 

@@ -1,6 +1,7 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Native;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Managers.Native;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Leadership;
 using PgCluster.Tests.Unit.Support;
 

@@ -1,5 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.MajorUpgrade;

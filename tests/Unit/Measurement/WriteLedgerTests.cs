@@ -1,4 +1,4 @@
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Measurement;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Measurement;

@@ -1,6 +1,8 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Membership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Membership;

@@ -1,6 +1,6 @@
-using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Membership;

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
+using PgCluster.Engine.Features.Notifications;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Notifications;

@@ -1,7 +1,9 @@
 using System.Text.Json.Nodes;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Events;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Events;
+using PgCluster.Engine.Features.Notifications;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Notifications;

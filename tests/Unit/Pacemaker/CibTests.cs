@@ -1,5 +1,5 @@
-using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 

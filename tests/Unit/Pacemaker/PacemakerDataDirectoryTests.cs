@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using NSubstitute;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 

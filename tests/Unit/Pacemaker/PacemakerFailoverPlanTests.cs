@@ -1,6 +1,6 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;

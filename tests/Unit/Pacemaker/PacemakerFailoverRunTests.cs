@@ -1,10 +1,11 @@
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Managers.Pacemaker;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;

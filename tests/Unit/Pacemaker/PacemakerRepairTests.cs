@@ -1,3 +1,4 @@
+using PgCluster.Engine.Features.Maintenance;
 using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 

@@ -1,5 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 

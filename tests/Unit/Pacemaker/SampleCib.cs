@@ -1,4 +1,4 @@
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 

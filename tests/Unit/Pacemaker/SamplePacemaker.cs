@@ -1,6 +1,6 @@
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Managers.Pacemaker;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;

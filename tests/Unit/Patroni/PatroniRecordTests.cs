@@ -1,6 +1,6 @@
 using System.Text.Json;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Patroni;
+using PgCluster.Engine.Managers.Patroni;
 
 namespace PgCluster.Tests.Unit.Patroni;
 

@@ -1,5 +1,5 @@
 using System.Xml.Linq;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Managers.Pacemaker;
 using PgCluster.Playground;
 using PgCluster.Playground.Pacemaker;
 

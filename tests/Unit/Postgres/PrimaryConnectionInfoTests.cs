@@ -1,6 +1,6 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Postgres;
 

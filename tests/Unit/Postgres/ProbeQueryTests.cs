@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 
 namespace PgCluster.Tests.Unit.Postgres;
 

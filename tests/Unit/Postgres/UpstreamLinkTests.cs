@@ -1,5 +1,5 @@
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 
 namespace PgCluster.Tests.Unit.Postgres;
 

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Numerics;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Postgres;

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Tests.Unit.Serving;
 

@@ -1,10 +1,9 @@
 using FsCheck;
 using FsCheck.Fluent;
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Settings;

@@ -1,8 +1,7 @@
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Settings;
 

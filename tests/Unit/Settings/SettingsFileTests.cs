@@ -1,6 +1,5 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Settings;

@@ -1,6 +1,8 @@
-using PgCluster.Engine.Native;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Support;
 

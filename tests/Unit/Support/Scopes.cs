@@ -1,7 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Support;
 

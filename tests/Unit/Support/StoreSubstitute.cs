@@ -1,5 +1,5 @@
 using NSubstitute;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Support;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 

@@ -1,10 +1,10 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
-using PgCluster.Engine.Agent;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Switchover;
 using PgCluster.Engine.Ports;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Switchover;

@@ -39,7 +39,7 @@ public sealed class StatusTests
 
         var name = Name(1, 'B');
         (node, connection) = StatusAggregator.Identify(new(name, IsNext: false, 2));
-        Assert.Equal(Node(1).ToString(), node);
+        Assert.Equal(Messages.Node(1).ToString(), node);
         Assert.Equal(new SwitchoverConnectionCount { Name = name, Version = "1.0.0", Type = "B", IsNext = false, Count = 2 }, connection);
     }
 
@@ -67,11 +67,11 @@ public sealed class StatusTests
     {
         var view = SwitchoverView.Initial with
         {
-            Leader = Node(2),
+            Leader = Messages.Node(2),
             Nodes = ImmutableSortedDictionary<Guid, SwitchoverNodeData>.Empty
-                .Add(Node(1), Data(Current, Next) with { StartedAt = Now.AddMinutes(-1), CanExec = false })
-                .Add(Node(2), Data(Current, Next) with { StartedAt = Now.AddMinutes(-2) })
-                .Add(Node(3), Data(Current, Next) with { StartedAt = Now.AddMinutes(-3), CanExec = false }),
+                .Add(Messages.Node(1), Data(Current, Next) with { StartedAt = Now.AddMinutes(-1), CanExec = false })
+                .Add(Messages.Node(2), Data(Current, Next) with { StartedAt = Now.AddMinutes(-2) })
+                .Add(Messages.Node(3), Data(Current, Next) with { StartedAt = Now.AddMinutes(-3), CanExec = false }),
         };
         ObservedConnection[] connections =
         [
@@ -81,7 +81,7 @@ public sealed class StatusTests
 
         var nodes = StatusAggregator.Aggregate(view, connections, Current, Next, Now);
 
-        Assert.Equal([Node(1).ToString(), Node(2).ToString(), Node(3).ToString(), "unknown-psql"], nodes.Select(node => node.Id));
+        Assert.Equal([Messages.Node(1).ToString(), Messages.Node(2).ToString(), Messages.Node(3).ToString(), "unknown-psql"], nodes.Select(node => node.Id));
         Assert.Equal([60.0, 120.0, 180.0, null], nodes.Select(node => node.UptimeSeconds));
         Assert.Equal([false, true, false, false], nodes.Select(node => node.IsLeader));
         Assert.Equal([false, true, false, false], nodes.Select(node => node.CanExec));
@@ -93,7 +93,7 @@ public sealed class StatusTests
         Assert.Equal([2], nodes[3].Connections.Select(connection => connection.Count));
     }
 
-    private static string Name(int node, char type) => new ConnectionTag { Version = "1.0.0", Type = type, Id = Node(node) }.Format();
+    private static string Name(int node, char type) => new ConnectionTag { Version = "1.0.0", Type = type, Id = Messages.Node(node) }.Format();
 
     private static SwitchoverNodeData Data(Guid current, Guid next) =>
         new() { CanExec = true, CurrentDbId = current, NextDbId = next, StartedAt = Now };

@@ -264,8 +264,8 @@ public sealed class SwitchoverStateMachineTests
                         < 3 => SwitchoverStateMachine.Elapse(view, SwitchoverTimer.Silence, view.Heard, self),
                         < 6 => SwitchoverStateMachine.Elapse(view, SwitchoverTimer.Pausing, view.Current, self),
                         < 8 => SwitchoverStateMachine.LoseTrack(view, "gap"),
-                        < 80 => SwitchoverStateMachine.Apply(view, Message(Forward(view), view.Current, Node(node)), self),
-                        _ => SwitchoverStateMachine.Apply(view, Message(type, dice < 90 ? view.Current : Id(dice), Node(node)), self),
+                        < 80 => SwitchoverStateMachine.Apply(view, Message(Forward(view), view.Current, Messages.Node(node)), self),
+                        _ => SwitchoverStateMachine.Apply(view, Message(type, dice < 90 ? view.Current : Id(dice), Messages.Node(node)), self),
                     };
                     view = transition.View;
                     foreach (var effect in transition.Effects)
@@ -293,7 +293,7 @@ public sealed class SwitchoverStateMachineTests
         foreach (var node in new[] { 1, 1, 2, 1, 1, 1, 1, 2, 1 })
         {
             view = SwitchoverStateMachine.Apply(
-                view, Message(view.Nodes.Count == 1 ? T.Hello : Forward(view), view.Current, Node(node)), Other).View;
+                view, Message(view.Nodes.Count == 1 ? T.Hello : Forward(view), view.Current, Messages.Node(node)), Other).View;
             states.Add(view.State);
         }
 

@@ -1,5 +1,4 @@
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 

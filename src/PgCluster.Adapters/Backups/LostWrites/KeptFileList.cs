@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 

@@ -1,6 +1,6 @@
 using Npgsql;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
 

@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Backups;
 

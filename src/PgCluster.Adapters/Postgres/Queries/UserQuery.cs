@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net.Sockets;
 using Npgsql;
 using NpgsqlTypes;
-using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Adapters.Postgres;
 

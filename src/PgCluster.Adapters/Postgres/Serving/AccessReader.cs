@@ -1,6 +1,8 @@
 using System.Text;
 using System.Text.Json;
-using PgCluster.Engine.State;
+using PgCluster.Adapters.Settings;
+using PgCluster.Engine;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Adapters.Postgres;
 

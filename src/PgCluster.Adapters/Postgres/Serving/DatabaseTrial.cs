@@ -1,7 +1,7 @@
 using System.Data;
 using System.Text.Json;
 using Npgsql;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Checks the agents themselves: their configuration files, their loops, their logins and their name resolution.</summary>

@@ -1,8 +1,7 @@
 using System.Globalization;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Operations;
 

@@ -1,8 +1,5 @@
 using System.Net;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 

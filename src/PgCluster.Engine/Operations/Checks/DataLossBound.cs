@@ -1,6 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 
@@ -44,7 +42,7 @@ internal static class DataLossBound
                 "upgrade the agent, or see its log"),
             [] => new(Name, CheckStatus.Passed,
                 string.Create(CultureInfo.InvariantCulture, $"none: each commit is also on {policy.Count} of {members}")),
-            var gaps => new(Name, CheckStatus.Warning, $"{limit}: {string.Join("; ", gaps)}", State.DurabilityGap.RemedyFor(gaps[0])),
+            var gaps => new(Name, CheckStatus.Warning, $"{limit}: {string.Join("; ", gaps)}", DurabilityGap.RemedyFor(gaps[0])),
         };
     }
 }

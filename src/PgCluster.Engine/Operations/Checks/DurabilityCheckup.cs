@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Checks the premises of synchronous replication: a commit waits, and it waits for a node's disk.</summary>

@@ -1,7 +1,6 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Operations;
 

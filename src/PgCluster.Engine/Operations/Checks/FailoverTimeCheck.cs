@@ -1,6 +1,3 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>States how long the primary's host can be silent before it is replaced, and why.</summary>

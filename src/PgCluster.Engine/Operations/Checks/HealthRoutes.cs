@@ -1,6 +1,3 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>What a load balancer can ask about a node.</summary>

@@ -1,6 +1,3 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Decides whether etcd keeps its quorum after the loss of any one host.</summary>

@@ -1,5 +1,3 @@
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Judges <see cref="NextStart"/>: the agent can start its server, is started at boot, and has no competitor.</summary>

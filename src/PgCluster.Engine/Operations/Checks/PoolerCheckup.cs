@@ -1,6 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Engine.Operations;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Engine.Operations;
 

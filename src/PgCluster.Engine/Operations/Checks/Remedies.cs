@@ -1,7 +1,3 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Chooses the next command for the operator from the state of the cluster. Remedies.Tests.ps1 runs these commands.</summary>

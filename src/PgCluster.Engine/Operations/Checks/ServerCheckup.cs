@@ -1,5 +1,3 @@
-using PgCluster.Engine.Configuration;
-
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Reports the servers that are down, beginning with the last leader, whose return ends an outage.</summary>

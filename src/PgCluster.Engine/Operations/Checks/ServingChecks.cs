@@ -1,6 +1,5 @@
-using PgCluster.Engine.Agent;
-using PgCluster.Engine.Rules;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Engine.Operations;
 

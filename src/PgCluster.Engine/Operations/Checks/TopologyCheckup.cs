@@ -1,4 +1,4 @@
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Operations;
 

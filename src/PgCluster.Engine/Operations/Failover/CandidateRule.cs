@@ -1,5 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Rules;
+using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Operations;
 

@@ -1,6 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 

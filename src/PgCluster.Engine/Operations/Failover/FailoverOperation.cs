@@ -1,9 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Ports;
-using PgCluster.Engine.State;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Engine.Operations;
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Operations;
 

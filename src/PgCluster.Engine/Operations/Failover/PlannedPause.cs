@@ -1,7 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Ports;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Engine.Operations;
 

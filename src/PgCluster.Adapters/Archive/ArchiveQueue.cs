@@ -1,0 +1,166 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Archive;
+
+/// <summary>
+/// pg_wal/archive_status, and the agent's records beside it. A standby marks every segment that it receives as archived. This class
+/// corrects those marks at a promotion, and the reverse ones on a former primary.
+/// </summary>
+internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAccount? owner)
+{
+    internal const string GapFile = "pgcluster.archive_gap";
+
+    /// <summary>The files with the archive position, and with the WAL that was inherited from a former primary.</summary>
+    internal static readonly string[] StateFiles = ["pgcluster.archive_position", "pgcluster.archive_inherited"];
+    private const string Ready = ".ready";
+    private const string Done = ".done";
+    private const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    private readonly ulong _segment = (ulong)segmentBytes;
+    private readonly string _wal = Path.Combine(dataDirectory, "pg_wal");
+    private readonly string _status = Path.Combine(dataDirectory, "pg_wal", "archive_status");
+    private readonly string _positionFile = Path.Combine(dataDirectory, StateFiles[0]);
+    private readonly string _inheritedFile = Path.Combine(dataDirectory, StateFiles[1]);
+    private readonly string _gapFile = Path.Combine(dataDirectory, GapFile);
+
+    /// <summary>The files that wait for the archiver of a data directory.</summary>
+    internal static IReadOnlyList<string> Waiting(string dataDirectory) =>
+        Path.Combine(dataDirectory, "pg_wal", "archive_status") is var status && Directory.Exists(status)
+            ? [.. Directory.EnumerateFiles(status, "*" + Ready).Select(path => Path.GetFileNameWithoutExtension(path))]
+            : [];
+
+    /// <param name="written">The write position of a primary, read before this call; null for a standby.</param>
+    internal ArchiveState Read(bool always, Lsn? written)
+    {
+        var gap = DurableFile.ReadOrEmpty(_gapFile, owner).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var state = new ArchiveState(always, segmentBytes, null) { Gap = gap.Length > 0 ? $"{gap[^1]} (recorded in {_gapFile})" : null };
+        return written is { } end
+            ? state with { Position = Waiting(dataDirectory).Concat(Inherited()).Select(BeginOf).Append(SegmentOf(end)).Min() }
+            : state with { Position = ReadPosition(), OldestWal = WalFiles().Select(BeginOf).Min() };
+    }
+
+    /// <param name="isIdle">True for a standby that has no archiver: its marks are left over from its time as the primary.</param>
+    internal void Record(Lsn archived, bool isIdle)
+    {
+        var position = SegmentOf(archived);
+        if (ReadPosition() != position)
+        {
+            // An older position after a power cut only queues more files.
+            DurableFile.Replace(_positionFile, position.ToString(), Mode, owner, flush: true);
+        }
+
+        foreach (var name in isIdle ? Waiting(dataDirectory).Where(name => BeginOf(name) < position) : [])
+        {
+            MarkArchived(name);
+        }
+    }
+
+    /// <summary>Before a promotion: queues every complete file from the archive position on, or every one when that is unknown.</summary>
+    /// <returns>How many files it queued, and the WAL that this node lacks.</returns>
+    internal (int Queued, string? Gap) Inherit(int timeline, Lsn received)
+    {
+        var (position, history) = (ReadPosition(), LocalWal.ReadHistory(_wal, timeline));
+        var (from, end) = (position ?? Lsn.Zero, SegmentOf(received));
+
+        // At a timeline switch, only the newer timeline has the complete segment.
+        string NameAt(Lsn begin) =>
+            WalSegment.Name(history.TimelineBefore(new Lsn(begin.Value + _segment)), begin.Value / _segment, _segment);
+        var segments = WalFiles().Where(name => BeginOf(name) is { } begin && begin >= from && begin < end && name == NameAt(begin))
+            .ToList();
+        var histories = history.Switches.Select(ended => ended.Timeline).Append(timeline)
+            .Where(number => history.BeginOf(number) >= from).Select(TimelineHistory.FileName)
+            .Where(name => File.Exists(Path.Combine(_wal, name)));
+        List<string> queued = [.. segments, .. histories];
+
+        // pg_basebackup can leave its last segment without a mark, and a primary's checkpoint would queue that segment again.
+        var unmarked = WalFiles().Where(name => !File.Exists(Mark(name, Done)));
+        foreach (var stale in Waiting(dataDirectory).Union(unmarked).Where(name => BeginOf(name) < from))
+        {
+            MarkArchived(stale);
+        }
+
+        Remember(queued);
+        queued.ForEach(Queue);
+        var missing = NamesUntilEnd().Except(segments, StringComparer.Ordinal).ToList();
+        var gap = missing.Count > 0 ? RecordGap($"WAL segments {missing[0]} to {missing[^1]} were not archived before a failover") : null;
+        return (queued.Count, gap);
+
+        IEnumerable<string> NamesUntilEnd()
+        {
+            for (var begin = position ?? end; begin < end; begin = new Lsn(begin.Value + _segment))
+            {
+                yield return NameAt(begin);
+            }
+        }
+    }
+
+    /// <summary>Notes that the archive may have these files already, and those that wait now.</summary>
+    internal void Remember(IEnumerable<string> names)
+    {
+        if (names.Concat(Waiting(dataDirectory)).Concat(Inherited()).Distinct(StringComparer.Ordinal).ToList() is { Count: > 0 } all)
+        {
+            DurableFile.Write(_inheritedFile, string.Join('\n', all), Mode, owner);
+        }
+    }
+
+    /// <summary>Another node that was promoted within the same segment may have archived a partial segment of the same name.</summary>
+    internal void RememberPartialSegments()
+    {
+        if (Waiting(dataDirectory).Where(IsPartial).Except(Inherited()).ToList() is { Count: > 0 } names)
+        {
+            DurableFile.Write(_inheritedFile, string.Join('\n', names.Concat(Inherited())), Mode, owner);
+        }
+    }
+
+    /// <summary>True for the last segment of a former timeline. Recovery reads that WAL from the next timeline instead.</summary>
+    internal static bool IsPartial(string name) => name.EndsWith(".partial", StringComparison.Ordinal);
+
+    /// <summary>The files of <see cref="Remember"/> that are not archived yet.</summary>
+    internal IReadOnlyList<string> Inherited() => [.. DurableFile.ReadOrEmpty(_inheritedFile, owner).Split('\n')
+        .Where(name => name == Path.GetFileName(name) && File.Exists(Path.Combine(_wal, name)) && !File.Exists(Mark(name, Done)))];
+
+    internal void ForgetInherited() => File.Delete(_inheritedFile);
+
+    internal bool IsQueued(string name) => File.Exists(Mark(name, Ready));
+
+    internal void Queue(string name) => Rename(name, Done, Ready);
+
+    /// <summary>Lets the archiver skip a file. PostgreSQL never removes a segment that has no mark.</summary>
+    internal void SetAside(string name)
+    {
+        using var rights = FileSystemIdentity.Of(owner);
+        File.Delete(Mark(name, Ready));
+    }
+
+    internal void MarkArchived(string name) => Rename(name, Ready, Done);
+
+    internal string RecordGap(string gap)
+    {
+        DurableFile.Write(_gapFile, $"{DurableFile.ReadOrEmpty(_gapFile, owner)}{gap}\n", Mode, owner);
+        return gap;
+    }
+
+    private void Rename(string name, string from, string to)
+    {
+        using var rights = FileSystemIdentity.Of(owner);
+        try
+        {
+            File.Move(Mark(name, from), Mark(name, to), overwrite: true);
+        }
+        catch (FileNotFoundException)
+        {
+            File.WriteAllBytes(Mark(name, to), []);
+        }
+    }
+
+    private string Mark(string name, string suffix) => Path.Combine(_status, name + suffix);
+
+    private Lsn? ReadPosition() => Lsn.TryParse(DurableFile.ReadOrEmpty(_positionFile, owner), out var position) ? position : null;
+
+    private IEnumerable<string> WalFiles() => Directory.EnumerateFiles(_wal).Select(path => Path.GetFileName(path));
+
+    private Lsn? BeginOf(string name) => WalSegment.Parse(name, _segment) is { } segment ? new Lsn(segment.Number * _segment) : null;
+
+    private Lsn SegmentOf(Lsn lsn) => new(lsn.Value - (lsn.Value % _segment));
+}

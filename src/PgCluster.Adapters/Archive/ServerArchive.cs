@@ -1,0 +1,222 @@
+using System.Globalization;
+using Npgsql;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Features.Archive;
+
+namespace PgCluster.Adapters.Archive;
+
+/// <summary>Archives the WAL that a former primary did not archive.</summary>
+internal sealed class ServerArchive(
+    ServerInstance server, ServerSql db, RestoreCommandOverride restore, UnreplayedWal unreplayed) : IWalArchive
+{
+    private readonly RefusalTracker _refusals = new();
+    private Archiving? _archiving;
+
+    public Task<bool> SuspendRestoreCommandAsync(CancellationToken cancellationToken) => restore.SuspendAsync(cancellationToken);
+
+    public Task ResumeRestoreCommandAsync(TimeSpan hold, CancellationToken cancellationToken) =>
+        restore.ResumeAsync(hold, cancellationToken);
+
+    public void RecordArchivePosition(Lsn position)
+    {
+        // Not during a promotion, which queues files by the recorded position.
+        if (_archiving is { Queue: { } queue } archiving && !restore.IsRoleChanging)
+        {
+            queue.Record(position, isIdle: !archiving.Always && File.Exists(server.InData(ServerInstance.StandbySignal)));
+        }
+    }
+
+    public async Task WatchInheritedWalAsync(CancellationToken cancellationToken)
+    {
+        const string Sql = """
+            SELECT concat_ws(' ', archived_count, failed_count, coalesce(last_failed_wal, '')) FROM pg_stat_archiver WHERE NOT pg_is_in_recovery()
+            """;
+        if (_archiving is not { Queue: { } queue, Postmaster: var postmaster })
+        {
+            return;
+        }
+
+        queue.RememberPartialSegments();
+        if (queue.Inherited() is not { Count: > 0 } files)
+        {
+            queue.ForgetInherited();
+            _refusals.Clear();
+            return;
+        }
+
+        if ((await db.RunAsync(Sql, cancellationToken))?.Split(' ') is not [_, _, _] row)
+        {
+            return;
+        }
+
+        var counters = new ArchiverCounters(Number(row[0]), Number(row[1]), row[2]);
+
+        // A file that was archived meanwhile is not queued either, and must not be mistaken for one that was set aside.
+        var queued = files.Where(queue.IsQueued).ToHashSet();
+        var actions = files.Intersect(queue.Inherited())
+            .Select(file => (File: file, Action: _refusals.Next(file, queued.Contains(file), counters))).ToList();
+        foreach (var (file, action) in actions)
+        {
+            switch (action)
+            {
+                case RefusalAction.SetAside:
+                    queue.SetAside(file);
+                    break;
+                case RefusalAction.Queue:
+                    queue.Queue(file);
+                    break;
+                case RefusalAction.MarkArchived:
+                    await AcceptRefusalAsync(queue, file, cancellationToken);
+                    break;
+            }
+        }
+
+        if (actions.Exists(one => one.Action != RefusalAction.None))
+        {
+            // After a failure the archiver sleeps for a minute. Version 13 does not list it in pg_stat_activity, and the signal does
+            // nothing to a session of a role with that name.
+            foreach (var archiver in ProcessTree.ChildrenTitled(postmaster.Pid, "archiver"))
+            {
+                archiver.Signal(UnixSignal.User1);
+            }
+        }
+
+        if (actions.Exists(one => one.Action == RefusalAction.SetAside) && ArchiveQueue.Waiting(server.Options.DataDirectory).Count == 0)
+        {
+            await CompleteSegmentAsync(cancellationToken);
+        }
+
+        static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+    }
+
+    internal async Task<PostgresStatus> WithArchiveAsync(
+        PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        if (await ReadArchivingAsync(postmaster, cancellationToken) is not { Queue: { } queue } archiving)
+        {
+            return status;
+        }
+
+        return status with
+        {
+            Archive = queue.Read(archiving.Always, status.Role == NodeRole.Primary ? status.Lsn : null),
+
+            // pg_stat_archiver keeps the last failure of a file that no longer waits.
+            ArchiverFailing = status is { ArchiverFailing: true, ArchiveBacklog: > 0 },
+        };
+    }
+
+    /// <summary>Before the promotion: the first checkpoint after it may remove every segment that is marked as archived.</summary>
+    internal async Task InheritUnarchivedWalAsync(
+        ProcessIdentity postmaster, NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        if (await ReadArchivingAsync(postmaster, cancellationToken) is not { Always: false, Queue: { } queue })
+        {
+            return;
+        }
+
+        var standby = await StandbySnapshot.TakeAsync(connection, cancellationToken);
+        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken);
+        try
+        {
+            var received = await unreplayed.FindEndAsync(connection, timeline, standby.Replayed, cancellationToken);
+            var (queued, gap) = queue.Inherit(timeline, received ?? standby.Received);
+            PostgresLog.Inherited(server.Logger, server.Options.NodeName, queued);
+            if (gap is not null)
+            {
+                PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, gap);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            // Clients wait for the promotion.
+            PostgresLog.ArchiveGap(
+                server.Logger, server.Options.NodeName, $"the unarchived WAL of the former primary could not be queued: {e.Message}");
+        }
+    }
+
+    /// <summary>Queues files of pg_wal that the archive may have already.</summary>
+    internal async Task QueueAsync(ProcessIdentity postmaster, IReadOnlyList<string> names, CancellationToken cancellationToken)
+    {
+        if (names.Count > 0 && await ReadArchivingAsync(postmaster, cancellationToken) is { Queue: { } queue })
+        {
+            queue.Remember(names);
+            names.ToList().ForEach(queue.Queue);
+        }
+    }
+
+    /// <summary>Records the files that wait for an archiver that was killed.</summary>
+    internal void RememberQueue()
+    {
+        try
+        {
+            _archiving?.Queue?.Remember([]);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // A broken archive may have filled the disk, which must not keep the server from stopping.
+        }
+    }
+
+    /// <summary>Gives an idle archiver a new file, which shows whether the archive works.</summary>
+    private async Task CompleteSegmentAsync(CancellationToken cancellationToken)
+    {
+        // A switch does nothing in an empty segment.
+        const string Sql = "SELECT pg_create_restore_point('pgcluster')::text || pg_switch_wal()::text";
+        try
+        {
+            await db.RunAsync(Sql, cancellationToken);
+        }
+        catch (PgClusterException e) when (e.InnerException is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege })
+        {
+            // The next segment that the workload completes shows it too.
+        }
+    }
+
+    /// <summary>
+    /// The archive's copy may be cut short by the crash of the former primary: restore_command, if there is one, verifies it.
+    /// </summary>
+    private async Task AcceptRefusalAsync(ArchiveQueue queue, string file, CancellationToken cancellationToken)
+    {
+        var command = await server.Tools().ReadSettingAsync("restore_command", server.ConfigArguments, cancellationToken);
+        if (command == RestoreCommandOverride.SuspendedRestoreCommand)
+        {
+            // The file is queued again, and verified after the operation.
+            return;
+        }
+
+        if (command.Length == 0 || ArchiveQueue.IsPartial(file) || server.SkippedTimelines.IsSkipped(file))
+        {
+            PostgresLog.RefusalAccepted(server.Logger, server.Options.NodeName, file);
+        }
+        else if (!await ArchivedCopy.MatchesAsync(
+            server.Options.DataDirectory, file, command, server.Owner, server.Time, cancellationToken))
+        {
+            var kept = server.Kept().Keep([server.InData(Path.Combine("pg_wal", file))], move: false);
+            PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, queue.RecordGap(
+                $"archive_command fails for {file}, and restore_command does not return an identical "
+                    + $"file{(kept is null ? "" : $"; a copy is in {kept}")}"));
+        }
+
+        queue.MarkArchived(file);
+    }
+
+    /// <summary>Both settings change only with a restart.</summary>
+    private async Task<Archiving> ReadArchivingAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        const string Sql = "SELECT current_setting('archive_mode') || ' ' || pg_size_bytes(current_setting('wal_segment_size'))";
+        if (_archiving is { } known && known.Postmaster == postmaster)
+        {
+            return known;
+        }
+
+        var row = (await db.ScalarAsync(Sql, cancellationToken))!.Split(' ');
+        var queue = row[0] == "off"
+            ? null
+            : new ArchiveQueue(server.Options.DataDirectory, long.Parse(row[1], CultureInfo.InvariantCulture), server.Owner);
+        return _archiving = new Archiving(postmaster, row[0] == "always", queue);
+    }
+
+    private sealed record Archiving(ProcessIdentity Postmaster, bool Always, ArchiveQueue? Queue);
+}

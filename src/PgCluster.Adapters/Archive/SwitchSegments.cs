@@ -1,0 +1,92 @@
+using System.Buffers.Binary;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Archive;
+
+/// <summary>
+/// The first WAL segments of a standby's timelines. Such a segment begins with a copy of the parent timeline's WAL, which the standby
+/// receives a second time. From the moment the file exists, recovery prefers it to the parent's. If the stream breaks before the switch
+/// point, a promotion ends with a PANIC, and a start fails in the middle of WAL that the standby has already acknowledged.
+/// </summary>
+internal static class SwitchSegments
+{
+    // The offsets of xlp_seg_size and xlp_xlog_blcksz in the header of a segment's first page.
+    private const int SegmentBytesAt = 32;
+    private const int PageBytesAt = 36;
+
+    /// <summary>
+    /// Fills each of them up to the switch point from the parent's segment. A running server is not disturbed, because a WAL receiver
+    /// would write the same bytes.
+    /// </summary>
+    internal static void Complete(string dataDirectory, OsAccount? owner)
+    {
+        const ulong AnySegmentSize = 1 << 24;
+        var directory = Path.Combine(dataDirectory, "pg_wal");
+        using var identity = FileSystemIdentity.Of(owner);
+        var timelines = (Directory.Exists(directory) ? Directory.GetFiles(directory) : [])
+            .GroupBy(path => WalSegment.Parse(Path.GetFileName(path), AnySegmentSize)?.Timeline ?? 0)
+            .Where(files => files.Key > 0).OrderBy(files => files.Key).ToList();
+
+        // In rising order, because several timelines can begin in one segment.
+        foreach (var files in timelines.Skip(1))
+        {
+            try
+            {
+                if (LocalWal.ReadHistory(directory, files.Key) is { Switches.Count: > 0 } history)
+                {
+                    Complete(directory, history, new FileInfo(files.First()).Length);
+                }
+            }
+            catch (Exception e) when (e is FileNotFoundException or FormatException)
+            {
+                // A restartpoint has removed a segment that recovery no longer needs, or PostgreSQL reports the invalid history file.
+            }
+        }
+    }
+
+    private static void Complete(string directory, TimelineHistory history, long segmentBytes)
+    {
+        var (parent, switchPoint) = history.Switches[^1];
+        if (segmentBytes <= PageBytesAt || (int)(switchPoint.Value % (ulong)segmentBytes) is not (> 0 and var length))
+        {
+            return;
+        }
+
+        var (from, to) = (PathOf(parent), PathOf(history.Timeline));
+        if (!File.Exists(from) || !File.Exists(to))
+        {
+            return;
+        }
+
+        using var source = new FileStream(from, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+        var header = new byte[PageBytesAt + sizeof(int)];
+        source.ReadAtLeast(header, header.Length, throwOnEndOfStream: false);
+        var pageBytes = BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(PageBytesAt));
+        if (BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(SegmentBytesAt)) != segmentBytes || pageBytes is < 1024 or > 65536
+            || Reaches(history) || !Reaches(new TimelineHistory(parent, [.. history.Switches.SkipLast(1)])))
+        {
+            return;
+        }
+
+        // The last page is flushed last, so that a copy that a power failure interrupts is repeated.
+        var bytes = new byte[length];
+        source.Position = 0;
+        source.ReadExactly(bytes);
+        using var target = new FileStream(to, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
+        var lastPage = (length - 1) / pageBytes * pageBytes;
+        target.Write(bytes.AsSpan(..lastPage));
+        target.Flush(flushToDisk: true);
+        target.Write(bytes.AsSpan(lastPage..));
+        target.Flush(flushToDisk: true);
+
+        string PathOf(int timeline) =>
+            Path.Combine(directory, WalSegment.Name(timeline, switchPoint.Value / (ulong)segmentBytes, (ulong)segmentBytes));
+
+        bool Reaches(TimelineHistory line)
+        {
+            using var reader = new WalReader(directory, line, (int)segmentBytes, pageBytes);
+            return reader.Reaches(switchPoint);
+        }
+    }
+}

@@ -1,0 +1,174 @@
+using System.Text.RegularExpressions;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Features.Maintenance;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Replication;
+using static System.FormattableString;
+
+namespace PgCluster.Adapters.MajorUpgrade;
+
+/// <summary>Runs initdb and pg_upgrade for one pair of data directories, with the node's own configuration.</summary>
+/// <param name="next">The node with the programs of the new version.</param>
+internal sealed partial class PgUpgrade(
+    ServerInstance server, ServerInstance next, UpgradeSurvey survey, string oldData, string newData)
+{
+    private const string Mark = "PGCLUSTER_UPGRADE";
+    private const int FirstWithChecksumsByDefault = 18;
+    private const int FirstWithArchiveLibrary = 15;
+    private const int QuotedLines = 12;
+
+    /// <summary>Empty for the file that initdb writes.</summary>
+    internal string ConfigFile { get; init; } = server.MainConfigFile;
+
+    /// <summary>
+    /// Keeps a server small and alone. Without background workers, neither a subscription nor a job scheduler acts on its data. An empty
+    /// archive_command retains the WAL, which archive_mode = off would let a checkpoint remove.
+    /// </summary>
+    internal static string[] Isolation(int? major) =>
+    [
+        "--max_worker_processes=0", "--shared_buffers=128MB", "--huge_pages=off", "--ssl=off", "--logging_collector=off",
+        "--synchronous_standby_names=", "--log_statement=none", "--log_min_duration_statement=-1", "--archive_command=",
+        .. major >= FirstWithArchiveLibrary ? ["--archive_library="] : Array.Empty<string>(),
+        .. major >= LogicalSlots.FirstVersion ? ["--synchronized_standby_slots=", "--transaction_timeout=0"] : Array.Empty<string>(),
+    ];
+
+    /// <summary>Creates an empty data directory with the format and the settings of the node's own.</summary>
+    /// <param name="wal">Null for a pg_wal in the data directory.</param>
+    internal static async Task InitializeAsync(
+        ServerInstance version, UpgradeSurvey survey, string data, string? wal, CancellationToken cancellationToken)
+    {
+        var format = survey.Format;
+        string?[] arguments =
+        [
+            $"--pgdata={data}", $"--username={survey.Superuser}", "--auth=reject", "--no-sync", $"--encoding={format.Encoding}",
+            $"--lc-collate={format.Collate}", $"--lc-ctype={format.Ctype}", Invariant($"--wal-segsize={format.SegmentMegabytes}"),
+            format.HasChecksums ? "--data-checksums" : version.Major >= FirstWithChecksumsByDefault ? "--no-data-checksums" : null,
+            wal is null ? null : $"--waldir={wal}",
+            UpgradePackage.ModeOf(version.Options.DataDirectory).HasFlag(UnixFileMode.GroupRead) ? "--allow-group-access" : null,
+        ];
+        await version.Tools().RunAsync(
+            "initdb", [.. arguments.OfType<string>()], new Dictionary<string, string?> { [Mark] = data }, cancellationToken);
+        ServerSettings.CopyTo(data, version);
+    }
+
+    /// <summary>pg_upgrade outlives a killed agent, and its servers outlive pg_upgrade.</summary>
+    internal static async Task EndLeftoversAsync(ServerInstance server, params string[] directories)
+    {
+        foreach (var directory in directories)
+        {
+            await RejoinTools.KillMarkedAsync(Mark, directory, server.Time, CancellationToken.None);
+        }
+
+        foreach (var directory in directories)
+        {
+            await TemporaryServer.EndAsync(directory, server.Time);
+        }
+    }
+
+    /// <summary>Upgrades a stopped server. The new files are not flushed.</summary>
+    internal async Task LinkAsync(CancellationToken cancellationToken)
+    {
+        await using var old = new TemporaryServer(server, "upgrade", oldData);
+        var jobs = Invariant($"--jobs={Math.Min(Environment.ProcessorCount, 8)}");
+        await RunAsync(["--link", "--no-sync", jobs, $"--old-options={OptionsOf(old, server)}"], cancellationToken);
+    }
+
+    /// <summary>Checks the running server through its Unix socket.</summary>
+    internal Task CheckAsync(CancellationToken cancellationToken) => RunAsync(
+        ["--check", Invariant($"--old-port={server.Options.Port}"), Invariant($"--new-port={server.Options.Port ^ 1}")], cancellationToken);
+
+    /// <summary>Starts a server on one of the directories. The caller disposes it.</summary>
+    internal static async Task StartAsync(
+        TemporaryServer temporary, ServerInstance version, string[] arguments, IEnumerable<string> rules,
+        CancellationToken cancellationToken)
+    {
+        await temporary.StartAsync(version.MainConfigFile, [.. Isolation(version.Major), .. arguments], rules, cancellationToken);
+        if (!await temporary.WaitUntilAsync(() => Task.FromResult(temporary.IsReady), cancellationToken))
+        {
+            throw version.Unavailable(
+                $"could not start a temporary server: {temporary.StopCause ?? ConfigurationCheck.Summarize(temporary.Log)}");
+        }
+    }
+
+    private async Task RunAsync(string[] arguments, CancellationToken cancellationToken)
+    {
+        await using var created = new TemporaryServer(next, "upgrade", newData);
+        var command = created.Command("pg_upgrade",
+        [
+            $"--old-bindir={server.FindBinDirectory()}", $"--new-bindir={next.FindBinDirectory()}", $"--old-datadir={oldData}",
+            $"--new-datadir={newData}", $"--username={survey.Superuser}", $"--socketdir={created.Home}",
+            $"--new-options={OptionsOf(created, next)} --archive_mode=off", .. arguments,
+        ]);
+        var environment = new Dictionary<string, string?>(command.Environment)
+        {
+            // The catalog queries of pg_dump need no JIT compilation.
+            ["PGOPTIONS"] = $"{OwnSession.Options} -c idle_session_timeout=0 -c jit=off",
+            [Mark] = newData, ["PGHOST"] = null, ["PGHOSTADDR"] = null,
+            ["PGPASSWORD"] = survey.Superuser != server.Options.User ? null : server.Options.Password ?? PasswordFile.Lookup(
+                server.Options.PassFile, server.Options.Host, server.Options.Port, server.Options.Database, survey.Superuser),
+        };
+        var result = await ProgramRunner.RunAsync(
+            command with { WorkingDirectory = created.Home, Environment = environment }, Timeout.InfiniteTimeSpan, server.Time,
+            cancellationToken);
+        if (result.ExitCode != 0)
+        {
+            throw new PgClusterException(Reason.PostgresUnavailable, $"pg_upgrade failed on {server.Options.NodeName}: {Explain(result)}")
+            {
+                Target = server.Options.NodeName, Remedy = "correct that in the old version, and repeat the command",
+            };
+        }
+    }
+
+    /// <summary>pg_upgrade puts these between double quotes for one shell, and pg_ctl passes them to another.</summary>
+    private string OptionsOf(TemporaryServer temporary, ServerInstance version)
+    {
+        temporary.WriteAccessFile(["local all all trust"]);
+        var quoted = temporary.Arguments(ConfigFile).Concat(Isolation(version.Major))
+            .Select(argument => $"'{argument.Replace("'", "'\\''", StringComparison.Ordinal)}'");
+        return string.Concat(string.Join(' ', quoted).Select(c => c is '\\' or '"' or '$' or '`' ? $"\\{c}" : $"{c}"));
+    }
+
+    /// <summary>pg_upgrade --check detects the running primary by a start that fails at its lock file.</summary>
+    private static bool IsError(string line) => line.Contains("error: ", StringComparison.OrdinalIgnoreCase)
+        || (line.Contains("FATAL: ", StringComparison.Ordinal) && !line.Contains(PostmasterFile.FileName, StringComparison.Ordinal));
+
+    /// <summary>The object at which pg_restore has failed, from its log of one database; null for any other log.</summary>
+    private static string? FindFailedObject(string log) => File.ReadAllText(log) is var text && RestoreError().Match(text) is
+    { Success: true, Groups: [_, var entry, var error] }
+        ? $"could not restore {entry} in database {RestoredDatabase().Match(text).Groups[1]}: {error}"
+        : null;
+
+    [GeneratedRegex(@"from TOC entry \d+; \d+ \d+ (.+) \S*\n.*?ERROR:  (.*)")]
+    private static partial Regex RestoreError();
+
+    [GeneratedRegex("creating DATABASE \"(.*)\"")]
+    private static partial Regex RestoredDatabase();
+
+    /// <summary>The details are in files of the new directory, which is about to be removed.</summary>
+    private string Explain(ProgramResult result)
+    {
+        const StringSplitOptions Lines = StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries;
+        var logs = Path.Combine(newData, "pg_upgrade_output.d");
+        var said = $"{result.Output}\n{result.Error}".Split('\n', Lines).Reverse()
+            .TakeWhile(line => line is not ("ok" or [.., ' ', 'o', 'k'] or ['-', '-', ..]))
+            .Where(line => !line.Contains(newData, StringComparison.Ordinal)
+                && line is not ("Failure, exiting" or "the probable cause of the failure.")).Reverse();
+        var files = Directory.Exists(logs) ? Directory.GetFiles(logs, "*", SearchOption.AllDirectories) : [];
+        if (files.Where(file => Path.GetExtension(file) == ".log").Select(FindFailedObject).FirstOrDefault(o => o is not null) is { } named)
+        {
+            return named;
+        }
+
+        var details = files
+            .SelectMany(file => Path.GetExtension(file) switch
+            {
+                ".txt" => File.ReadLines(file),
+                ".log" => File.ReadLines(file).Where(IsError),
+                _ => [],
+            });
+        var text = string.Join(
+            ' ', said.Take(QuotedLines).Concat(details.Distinct().Take(QuotedLines)).SelectMany(line => line.Split(' ', Lines)));
+        return text.Length == 0 ? Invariant($"exit code {result.ExitCode}")
+            : text.Replace("in the file:", "as follows:", StringComparison.Ordinal);
+    }
+}

@@ -1,0 +1,109 @@
+using System.Text.Json;
+using Npgsql;
+using PgCluster.Adapters.Backups;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine;
+using PgCluster.Engine.Features.MajorUpgrade;
+
+namespace PgCluster.Adapters.MajorUpgrade;
+
+/// <summary>Reads an <see cref="UpgradeSurvey"/> from the running primary.</summary>
+internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
+{
+    private const string SlotsSql = """
+        SELECT slot_name AS name, active AS is_active, plugin, database, two_phase FROM pg_replication_slots WHERE NOT temporary
+        """;
+
+    private const string ClusterSql = $"""
+        SELECT json_build_object(
+            'superuser', rolname, 'superuser_can_log_in', rolcanlogin, 'prepared_transactions', (SELECT count(*) FROM pg_prepared_xacts),
+            'format', (
+                SELECT json_build_object(
+                    'encoding', pg_encoding_to_char(encoding), 'collate', datcollate, 'ctype', datctype,
+                    'has_checksums', current_setting('data_checksums')::boolean,
+                    'segment_megabytes', pg_size_bytes(current_setting('wal_segment_size')) >> 20)
+                FROM pg_database WHERE datname = 'template0'),
+            'databases', (
+                SELECT json_agg(json_build_object('name', datname) ORDER BY datname) FROM pg_database WHERE datname <> 'template0'),
+            'slots', (SELECT coalesce(json_agg(s), '[]') FROM ({SlotsSql}) s),
+            'stored_settings', (
+                SELECT json_object_agg(name, owners) FROM (
+                    SELECT name, string_agg(
+                        coalesce('role ' || nullif(setrole, 0)::regrole, 'all roles') || coalesce(' in database ' || datname, ''), ', ')
+                    FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase,
+                        unnest(setconfig) AS item, split_part(item, '=', 1) AS name
+                    WHERE name NOT LIKE '%.%' GROUP BY name) AS stored (name, owners)),
+            'converted_names', (
+                SELECT json_agg(d.datname) FROM pg_database d JOIN pg_database t ON t.datname = 'template1' AND t.encoding <> d.encoding
+                WHERE d.datname ~ '[^[:ascii:]]' AND pg_char_to_encoding('SQL_ASCII') NOT IN (d.encoding, t.encoding)),
+            'lock_slots', current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int,
+            'archives', current_setting('archive_mode') <> 'off' AND archiver <> '',
+            'has_unversioned_archive', current_setting('archive_mode') <> 'off' AND archiver !~ '^$|PG_VERSION|{PgBackRest.OwnCommandMark}',
+            'has_restore_command', current_setting('restore_command') <> '' AND archiver !~ 'pgbackrest')::text
+        FROM pg_roles, concat(current_setting('archive_command'), current_setting('archive_library', true)) AS archiver
+        WHERE oid = 10 AND current_setting('is_superuser') = 'on'
+        """;
+
+    // The columns for ICU locales have different names in each version.
+    private const string DatabaseSql = """
+        SELECT json_build_object(
+            'name', datname,
+            'relations', (SELECT count(*) FROM pg_class WHERE oid >= 16384),
+            'tables', (SELECT count(*) FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p')),
+            'large_objects', (SELECT count(*) FROM pg_largeobject_metadata),
+            'catalog_bytes', (
+                SELECT sum(pg_total_relation_size(oid))::bigint FROM pg_class
+                WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'),
+            'extensions', (SELECT json_object_agg(extname, extversion) FROM pg_extension),
+            'libraries', (SELECT json_agg(DISTINCT probin) FROM pg_proc WHERE oid >= 16384 AND probin IS NOT NULL),
+            'subscriptions', (SELECT json_object_agg(subname, subenabled) FROM pg_subscription WHERE subdbid = d.oid),
+            'icu_locales', (
+                SELECT jsonb_object_agg(locale, coalesce(version, '')) FROM (
+                    SELECT coalesce(j ->> 'datlocale', j ->> 'daticulocale'), j ->> 'datcollversion'
+                    FROM to_jsonb(d) AS j WHERE j ->> 'datlocprovider' = 'i'
+                    UNION
+                    SELECT coalesce(j ->> 'colllocale', j ->> 'colliculocale', j ->> 'collcollate'), collversion
+                    FROM pg_collation c, to_jsonb(c) AS j
+                    WHERE collprovider = 'i' AND c.oid IN (SELECT unnest(indcollation::oid[]) FROM pg_index)
+                ) AS used (locale, version)))::text
+        FROM pg_database d WHERE datname = current_database()
+        """;
+
+    private static readonly TimeSpan QueryTimeout = TimeSpan.FromMinutes(5);
+
+    internal async Task<UpgradeSurvey> ReadAsync(CancellationToken cancellationToken)
+    {
+        var survey = await ReadServerAsync(cancellationToken);
+        List<SurveyedDatabase> databases = [];
+        foreach (var database in survey.Databases)
+        {
+            databases.Add(await ReadDatabaseAsync(database, cancellationToken));
+        }
+
+        return survey with { Databases = databases };
+    }
+
+    /// <summary>The databases have only their names.</summary>
+    internal async Task<UpgradeSurvey> ReadServerAsync(CancellationToken cancellationToken) =>
+        await db.RunAsync(ClusterSql, cancellationToken, QueryTimeout) is { } json
+            ? JsonSerializer.Deserialize(json, EngineJson.Default.UpgradeSurvey)!
+            : throw new PgClusterException(Reason.NotPermitted, $"a major upgrade requires a superuser, and {server.Options.User} is none")
+            {
+                Remedy = $"run ALTER ROLE {server.Options.User} SUPERUSER, and revert that after the upgrade",
+            };
+
+    private async Task<SurveyedDatabase> ReadDatabaseAsync(SurveyedDatabase database, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var login = server.Options with { Database = database.Name, ConnectTimeout = QueryTimeout };
+            await using var sql = new PostgresConnection(login, server.Time, server.Logger);
+            var json = await sql.ScalarAsync(DatabaseSql, QueryTimeout, cancellationToken);
+            return JsonSerializer.Deserialize(json!, EngineJson.Default.SurveyedDatabase)!;
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException)
+        {
+            return database with { Error = ServerInstance.Describe(e) };
+        }
+    }
+}

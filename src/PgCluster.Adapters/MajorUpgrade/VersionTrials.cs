@@ -1,0 +1,85 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Features.Settings;
+
+namespace PgCluster.Adapters.MajorUpgrade;
+
+/// <summary>Runs the tests of another version on this node, and owns its one rehearsal.</summary>
+internal sealed class VersionTrials(ServerInstance server, ServerSql db, UpstreamConfig upstreams)
+    : IVersionTrials, IAsyncDisposable
+{
+    private static readonly TimeSpan FirstLease = TimeSpan.FromMinutes(2);
+
+    private readonly SemaphoreSlim _idle = new(1, 1);
+    private volatile KeptRehearsal? _kept;
+
+    public Task<UpgradeSurvey> SurveyAsync(CancellationToken cancellationToken) =>
+        new UpgradeSurveyor(server, db).ReadAsync(cancellationToken);
+
+    public async Task<VersionTrial> TryAsync(int version, UpgradeSurvey? survey, ManagedFiles? managed, CancellationToken cancellationToken)
+    {
+        using var next = server.WithVersion(version);
+        VersionTrial? trial = null;
+        await server.TryAsync(
+            $"could not test version {version}",
+            async () => trial = await new ProgramTrial(server, next, db).RunAsync(survey, managed, cancellationToken));
+        return trial!;
+    }
+
+    public async Task<RehearsalResult> RehearseAsync(RehearsalOrder order, CancellationToken cancellationToken)
+    {
+        var survey = await SurveyAsync(cancellationToken);
+        var primary = await upstreams.LinkAsync(new(server.Options.NodeName, server.Options.Host, server.Options.Port), cancellationToken);
+        var rehearsal = new Rehearsal(server, primary, survey, order);
+        if (!await _idle.WaitAsync(TimeSpan.Zero, cancellationToken))
+        {
+            throw new PgClusterException(Reason.LockHeld, $"another rehearsal is running on {server.Options.NodeName}")
+            {
+                Remedy = "wait for it; the server of an abandoned rehearsal is removed after two minutes",
+            };
+        }
+
+        RehearsalResult? result = null;
+        try
+        {
+            await server.TryAsync("could not rehearse the upgrade", async () => result = await rehearsal.RunAsync(cancellationToken));
+            return result!;
+        }
+        finally
+        {
+            var lease = new CancellationTokenSource(FirstLease, server.Time);
+            _kept = new(order.Id, lease, RemoveAfterAsync(rehearsal, lease.Token));
+            await (result?.Server is null ? KeepRehearsalAsync(order.Id, TimeSpan.Zero) : Task.CompletedTask);
+        }
+    }
+
+    public async Task KeepRehearsalAsync(string id, TimeSpan length)
+    {
+        if (_kept is { } kept && kept.Id == id)
+        {
+            kept.Lease.CancelAfter(length);
+            await (length == TimeSpan.Zero ? kept.Removal : Task.CompletedTask);
+        }
+    }
+
+    public async Task RemoveLeftoversAsync()
+    {
+        if (await _idle.WaitAsync(TimeSpan.Zero))
+        {
+            using var held = new ServerInstance.HeldGate(_idle);
+            await Task.Run(() => server.TryAsync("could not remove the files of a rehearsal", () => Rehearsal.RemoveFilesAsync(server)));
+        }
+    }
+
+    public async ValueTask DisposeAsync() =>
+        await KeepRehearsalAsync(_kept?.Id ?? "", TimeSpan.Zero).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private async Task RemoveAfterAsync(Rehearsal rehearsal, CancellationToken expiry)
+    {
+        using var held = new ServerInstance.HeldGate(_idle);
+        await Task.Delay(Timeout.InfiniteTimeSpan, server.Time, expiry).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await server.TryAsync("could not remove the files of a rehearsal", () => rehearsal.DisposeAsync().AsTask());
+    }
+
+    private sealed record KeptRehearsal(string Id, CancellationTokenSource Lease, Task Removal);
+}

@@ -1,0 +1,48 @@
+using System.Text.RegularExpressions;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Features.Settings;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>Finds the setting that an error at startup refers to, by its name or by a file in its value.</summary>
+internal static partial class FaultySetting
+{
+    /// <summary>Null if the error refers to no setting of the server's files.</summary>
+    public static string? RemedyFor(string error, ServerInstance server, ManagedFiles? managed)
+    {
+        var node = server.Options.NodeName;
+        return In(server.InData(ServerSettings.FileName)) is { } altered ? Reset($"{altered} -Node {node}")
+            : In(server.ManagedSettingsFile) is { } stored
+                ? Reset(managed?.NodeOverrides.Contains(stored) == true ? $"{stored} -Node {node}" : stored)
+            : In(server.MainConfigFile) is { } edited ? $"correct {edited} in {server.MainConfigFile} on {node}; its agent keeps retrying"
+            : null;
+
+        string Reset(string arguments) => $"correct that error on {node}, or run Reset-PgClusterSetting {arguments}";
+
+        string? In(string file)
+        {
+            try
+            {
+                return Find(error, DurableFile.ReadOrEmpty(file, server.Owner));
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                return null;
+            }
+        }
+    }
+
+    internal static string? Find(string error, string fileText)
+    {
+        var (file, words) = (PostgresAutoConf.Parse(fileText), Word().Matches(error).Select(word => word.Value).ToHashSet());
+        return file.Names.FirstOrDefault(name => SettingPolicy.WhyRefused(name) is null && (words.Contains(name)
+            || (NamesFiles().IsMatch(name)
+                && file.Get(name)!.Split(',').Any(item => error.Contains($"\"{item.Trim(' ', '"')}\"", StringComparison.Ordinal)))));
+    }
+
+    [GeneratedRegex(@"\w+[_.][\w.]*\w")]
+    private static partial Regex Word();
+
+    [GeneratedRegex("_(libraries|file)$")]
+    private static partial Regex NamesFiles();
+}

@@ -1,0 +1,324 @@
+using System.Buffers.Binary;
+using System.Numerics;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Reads the frames of WAL records from the segments of a server that does not run, to find where its WAL ends. pg_waldump would say so
+/// only in the words of an error. The layout is the same in PostgreSQL 14 to 18.
+/// </summary>
+internal sealed class WalReader(string walDirectory, TimelineHistory history, int segmentBytes, int pageBytes) : IDisposable
+{
+    private const int RecordHeader = 24;
+    private const int PageHeader = 24;
+    private const int FirstPageHeader = 40;
+    private const int ChecksumAt = 20;
+    private const int Alignment = 8;
+    private const ushort ContinuesRecord = 0x1;
+    private const ushort OverwritesRecord = 0x8;
+
+    // PostgreSQL refuses to write a longer one.
+    private const uint MaxRecord = 1020U << 20;
+
+    private readonly ulong _segmentBytes = (ulong)segmentBytes;
+    private readonly byte[] _page = new byte[pageBytes];
+    private ulong _pageAt = ulong.MaxValue;
+    private (ulong Number, FileStream? File) _segment = (ulong.MaxValue, null);
+
+    /// <summary>Ends a search for the end of much WAL.</summary>
+    internal CancellationToken Cancellation { get; init; }
+
+    /// <summary>The segment whose absence has ended the last read; null when that read had its files.</summary>
+    internal ulong? MissingSegment => _segment.File is null ? _segment.Number : null;
+
+    /// <summary>
+    /// Where the last whole record ends, reading on from <paramref name="start"/>; null when not even that one can be read.
+    /// </summary>
+    internal Lsn? FindEnd(Lsn start)
+    {
+        Lsn? end = null;
+        var last = start;
+        for (var record = Read(start); record is not null; record = Read(end.Value))
+        {
+            Cancellation.ThrowIfCancellationRequested();
+
+            // What a segment held before it was used again has the right form and the wrong predecessor.
+            if (end is not null && record.Previous != last)
+            {
+                break;
+            }
+
+            last = record.Begin;
+            end = record.End;
+        }
+
+        return end;
+    }
+
+    /// <summary>True when the page before <paramref name="end"/> is filled up to there. The position may lie inside a record.</summary>
+    internal bool Reaches(Lsn end)
+    {
+        var pageBytes = (ulong)_page.Length;
+
+        // After a segment switch the rest of the segment is empty.
+        var isSwitch = end.Value % _segmentBytes == 0;
+        var page = isSwitch ? end.Value - _segmentBytes : (end.Value - 1) / pageBytes * pageBytes;
+        if (!LoadPage(page, continues: false, out _))
+        {
+            return false;
+        }
+
+        var isContinued = (BinaryPrimitives.ReadUInt16LittleEndian(_page.AsSpan(2)) & ContinuesRecord) != 0;
+        var filled = SkipPageHeader(page) + Aligned(isContinued ? BinaryPrimitives.ReadUInt32LittleEndian(_page.AsSpan(16)) : 0);
+        while (filled < page + pageBytes && BinaryPrimitives.ReadUInt32LittleEndian(At(filled)) is > 0 and var length)
+        {
+            filled += Aligned(length);
+        }
+
+        return isSwitch || filled >= end.Value;
+
+        static ulong Aligned(ulong length) => (length + Alignment - 1) / Alignment * Alignment;
+    }
+
+    /// <summary>
+    /// As <see cref="FindEnd"/>, from the end of a record on, which a server has replayed; that very place when no whole record follows.
+    /// </summary>
+    internal Lsn FindEndAfter(Lsn replayed)
+    {
+        // What a segment held before it was used again may begin right there too, and names another predecessor than the one that ends
+        // there.
+        return Read(replayed) is { } next && Read(next.Previous)?.End == replayed ? FindEnd(replayed) ?? replayed : replayed;
+    }
+
+    /// <summary>
+    /// The last checkpoint before <paramref name="limit"/>, going back from the record at <paramref name="start"/>; null when WAL is
+    /// missing.
+    /// </summary>
+    internal Lsn? FindCheckpointBefore(Lsn limit, Lsn start)
+    {
+        var record = Read(start);
+        while (record is not null && !(record.IsCheckpoint && record.Begin < limit))
+        {
+            record = record.Previous < record.Begin ? Read(record.Previous) : null;
+        }
+
+        return record?.Begin;
+    }
+
+    /// <summary>The record at a position, or behind the page header there; null when none is whole.</summary>
+    internal WalRecord? Read(Lsn lsn)
+    {
+        var begin = SkipPageHeader(lsn.Value);
+        if (!LoadPage(begin, false, out _))
+        {
+            return null;
+        }
+
+        var header = BinaryPrimitives.ReadUInt32LittleEndian(At(begin));
+        if (header is < RecordHeader or > MaxRecord)
+        {
+            return null;
+        }
+
+        // Only its header is kept: what follows the last record may claim to be a gigabyte long.
+        var bytes = new byte[RecordHeader];
+        if (Collect(begin, (int)header, bytes, out var crc) is not { } end)
+        {
+            return Overwritten(begin);
+        }
+
+        crc = Update(crc, bytes.AsSpan(0, ChecksumAt));
+        if (~crc != BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(ChecksumAt)))
+        {
+            return null;
+        }
+
+        var info = (byte)(bytes[16] & 0xF0);
+        var manager = bytes[17];
+        if (manager == 0 && info == WalRecord.SegmentSwitch && end % _segmentBytes != 0)
+        {
+            end += _segmentBytes - (end % _segmentBytes);
+        }
+
+        return new WalRecord(
+            new Lsn(begin), new Lsn(end), new Lsn(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(8))), manager, info);
+    }
+
+    /// <summary>Where the first record begins in a segment; null when an earlier record fills it, or it is missing.</summary>
+    internal Lsn? FindFirstRecord(ulong segment)
+    {
+        var pageBytes = (ulong)_page.Length;
+        for (var page = segment * _segmentBytes; page < (segment + 1) * _segmentBytes && LoadPage(page, false, out _); page += pageBytes)
+        {
+            var rest = LoadPage(page, continues: true, out _) ? BinaryPrimitives.ReadUInt32LittleEndian(_page.AsSpan(16)) : 0UL;
+            if (SkipPageHeader(page) + ((rest + Alignment - 1) / Alignment * Alignment) is var begin && begin < page + pageBytes)
+            {
+                return new Lsn(begin);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>The first bytes of the main data of a record that refers to no block.</summary>
+    internal byte[] ReadData(WalRecord record, int count)
+    {
+        const byte TopTransaction = 252, Origin = 253, LongData = 254;
+        var at = record.Begin.Value;
+        var id = Take(RecordHeader + 1)[^1];
+        while (id is Origin or TopTransaction)
+        {
+            id = Take(id == Origin ? 3 : 5)[^1];
+        }
+
+        Take(id == LongData ? 4 : 1);
+        return Take(count);
+
+        byte[] Take(int length)
+        {
+            var bytes = new byte[length];
+            for (var i = 0; i < length && LoadPage(at = SkipPageHeader(at), false, out _); i++)
+            {
+                bytes[i] = At(at++)[0];
+            }
+
+            return bytes;
+        }
+    }
+
+    public void Dispose() => _segment.File?.Dispose();
+
+    /// <summary>Reads a record's header and sums up the rest, across pages. Where it ends; null when a page does not continue it.</summary>
+    private ulong? Collect(ulong begin, int length, byte[] header, out uint crc)
+    {
+        crc = uint.MaxValue;
+        var at = begin;
+        for (var done = 0; done < length;)
+        {
+            if (done > 0)
+            {
+                if (!LoadPage(at, true, out _) || BinaryPrimitives.ReadUInt32LittleEndian(_page.AsSpan(16)) != (uint)(length - done))
+                {
+                    return null;
+                }
+
+                at = SkipPageHeader(at);
+            }
+
+            var inPage = (int)(at % (ulong)_page.Length);
+            var count = Math.Min(length - done, _page.Length - inPage);
+            var ofHeader = Math.Clamp(RecordHeader - done, 0, count);
+            _page.AsSpan(inPage, ofHeader).CopyTo(header.AsSpan(Math.Min(done, RecordHeader)));
+            crc = Update(crc, _page.AsSpan(inPage + ofHeader, count - ofHeader));
+            done += count;
+            at += (ulong)count;
+        }
+
+        return (at + Alignment - 1) / Alignment * Alignment;
+    }
+
+    /// <summary>
+    /// After a crash in the middle of a record the server goes on at the next page, which says so; null when it does not.
+    /// </summary>
+    private WalRecord? Overwritten(ulong begin)
+    {
+        var next = (begin / (ulong)_page.Length * (ulong)_page.Length) + (ulong)_page.Length;
+        return LoadPage(next, false, out var overwrites) && overwrites ? Read(new Lsn(next)) : null;
+    }
+
+    private ulong SkipPageHeader(ulong at) =>
+        at % (ulong)_page.Length != 0 ? at : at + (at % _segmentBytes == 0 ? (ulong)FirstPageHeader : PageHeader);
+
+    private Span<byte> At(ulong position) => _page.AsSpan((int)(position % (ulong)_page.Length));
+
+    private bool LoadPage(ulong position, bool continues, out bool overwrites)
+    {
+        overwrites = false;
+        var at = position / (ulong)_page.Length * (ulong)_page.Length;
+        if (at != _pageAt)
+        {
+            _pageAt = ulong.MaxValue;
+            if (Open(at / _segmentBytes) is not { } file)
+            {
+                return false;
+            }
+
+            file.Position = (long)(at % _segmentBytes);
+            if (file.ReadAtLeast(_page, _page.Length, throwOnEndOfStream: false) < _page.Length)
+            {
+                return false;
+            }
+
+            _pageAt = at;
+        }
+
+        // A segment that waits to be filled still holds the pages of its last life.
+        var flags = BinaryPrimitives.ReadUInt16LittleEndian(_page.AsSpan(2));
+        overwrites = (flags & OverwritesRecord) != 0;
+        return BinaryPrimitives.ReadUInt16LittleEndian(_page) != 0
+            && BinaryPrimitives.ReadUInt64LittleEndian(_page.AsSpan(8)) == at
+            && (!continues || (flags & ContinuesRecord) != 0);
+    }
+
+    /// <summary>A segment of the latest timeline that has it.</summary>
+    private FileStream? Open(ulong number)
+    {
+        if (_segment.Number == number && _segment.File is not null)
+        {
+            return _segment.File;
+        }
+
+        _segment.File?.Dispose();
+        var file = history.Switches.Select(ended => ended.Timeline).Append(history.Timeline).Reverse()
+            .Where(timeline => history.BeginOf(timeline).Value / _segmentBytes <= number)
+            .Select(timeline => Path.Combine(walDirectory, WalSegment.Name(timeline, number, _segmentBytes)))
+            .FirstOrDefault(File.Exists);
+        _segment = (number,
+            file is null ? null : new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, 1 << 17));
+        return _segment.File;
+    }
+
+    private static uint Update(uint crc, ReadOnlySpan<byte> bytes)
+    {
+        for (; bytes.Length >= sizeof(ulong); bytes = bytes[sizeof(ulong)..])
+        {
+            crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
+        }
+
+        foreach (var one in bytes)
+        {
+            crc = BitOperations.Crc32C(crc, one);
+        }
+
+        return crc;
+    }
+}
+
+/// <summary>The frame of one WAL record.</summary>
+/// <param name="Begin">Where it begins.</param>
+/// <param name="End">Where it ends: the next one begins here, or behind the page header that stands here.</param>
+/// <param name="Previous">Where the record before it begins.</param>
+/// <param name="Manager">Its resource manager; 0 for the log itself.</param>
+/// <param name="Info">What it is to that manager, the high four bits.</param>
+internal sealed record WalRecord(Lsn Begin, Lsn End, Lsn Previous, byte Manager, byte Info)
+{
+    private const byte Transaction = 1, Database = 4, Tablespace = 5, Heap = 10;
+    private const byte ShutdownCheckpoint = 0x00;
+    private const byte OnlineCheckpoint = 0x10;
+    internal const byte SegmentSwitch = 0x40;
+
+    internal bool IsCheckpoint => Manager == 0 && (Info is ShutdownCheckpoint or OnlineCheckpoint);
+
+    internal bool IsRestorePoint => Manager == 0 && Info == 0x70;
+
+    internal bool IsCommit => Manager == Transaction && Operation is 0x00 or 0x30;
+
+    internal bool IsAbort => Manager == Transaction && Operation is 0x20 or 0x40;
+
+    internal bool CreatesTablespace => Manager == Tablespace && Info == 0x00;
+
+    /// <summary>DROP DATABASE, for example, updates pg_database in place and removes the files before it commits.</summary>
+    internal bool OutlastsRollback => Manager is Database or Tablespace || (Manager == Heap && Operation == 0x70);
+
+    private int Operation => Info & 0x70;
+}

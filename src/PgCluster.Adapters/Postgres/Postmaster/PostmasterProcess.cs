@@ -1,0 +1,300 @@
+using System.Globalization;
+using Npgsql;
+using PgCluster.Adapters.Archive;
+using PgCluster.Adapters.Backups;
+using PgCluster.Adapters.Process;
+using PgCluster.Adapters.Settings;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Starts and stops the postmaster. A server that it starts is a child of this process, so its exit is noticed immediately and no
+/// zombie is taken for a running server. The server has a session of its own: it survives this process, and the next one adopts it.
+/// </summary>
+internal sealed class PostmasterProcess(
+    ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings, ServerArchive archive,
+    ServerLeftovers leftovers, ManagedFileWriter managed) : IServerProcess
+{
+    // A former primary must not replay the WAL of another timeline before the agent has compared it with its own.
+    private static readonly string[] WithoutUpstream =
+        ["-c", "primary_conninfo=", "-c", "restore_command=", "-c", "recovery_target_timeline=current"];
+
+    // A start lets go under it: what is taken meanwhile is of a postmaster that runs, and so not in the way of a new one.
+    private readonly Lock _holding = new();
+    private ListenerHold? _hold;
+    private bool _saidNotHeld;
+    private long _logOffset;
+
+    public Task WaitForExitAsync(CancellationToken cancellationToken) =>
+
+        // Not by way of the runtime, which tells a parent only after it has reaped the child: each moment counts here.
+        tracker.Find() is { } postmaster ? postmaster.WaitForExitAsync(server.Time, cancellationToken) : Task.CompletedTask;
+
+    public async Task<bool> WaitForBackendCrashAsync(CancellationToken cancellationToken)
+    {
+        if (tracker.Find() is not { } postmaster || ProcessTree.ChildrenTitled(postmaster.Pid, "checkpointer") is not [var child, ..])
+        {
+            return false;
+        }
+
+        await child.WaitForExitAsync(server.Time, cancellationToken);
+        return true;
+    }
+
+    public IDisposable HoldListeners()
+    {
+        lock (_holding)
+        {
+            LetGoOfListeners();
+            return _hold = ListenerHold.Take(tracker.Find(), RealPath.Of(server.Options.DataDirectory), SayNotHeld);
+        }
+    }
+
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        var began = server.Time.GetTimestamp();
+        var (postmaster, isNew) = await FindOrSpawnAsync(null, cancellationToken);
+        try
+        {
+            await WaitUntilAcceptingAsync(postmaster, cancellationToken);
+        }
+        catch (PgClusterException) when (isNew && !postmaster.IsRunning)
+        {
+            var hadLocks = await leftovers.RemoveSocketLocksAsync(cancellationToken);
+            var limits = await settings.RaiseLimitsAsync(cancellationToken);
+            if (!hadLocks && limits is null)
+            {
+                throw;
+            }
+
+            (postmaster, _) = await FindOrSpawnAsync(null, cancellationToken, limits);
+            await WaitUntilAcceptingAsync(postmaster, cancellationToken);
+        }
+
+        if (isNew)
+        {
+            PostgresLog.Started(server.Logger, server.Options.NodeName, postmaster.Pid, server.ElapsedMs(began));
+        }
+    }
+
+    public async Task StartReadOnlyAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        if (tracker.Find() is null && server.Mark.IsSet)
+        {
+            await Spawn_NeedsGateAsync(null, readOnly: true, [], cancellationToken);
+        }
+    }
+
+    public async Task<PostgresShutdown> StopAsync(ShutdownMode mode, CancellationToken cancellationToken)
+    {
+        var began = server.Time.GetTimestamp();
+        LetGoOfListeners();
+        if (tracker.Find() is { } postmaster && postmaster.Signal(mode == ShutdownMode.Immediate ? UnixSignal.Quit : UnixSignal.Interrupt))
+        {
+            await (mode switch
+            {
+                ShutdownMode.UntilCheckpoint =>
+                    ShutdownCheckpoint.WaitAsync(
+                        postmaster, server.Options.DataDirectory, server.FindBinDirectory, server.Time, cancellationToken),
+                ShutdownMode.Fast => WaitForExitWithoutArchiverAsync(postmaster, cancellationToken),
+                _ => tracker.WaitForExitAsync(postmaster, cancellationToken),
+            });
+        }
+
+        if (mode != ShutdownMode.UntilCheckpoint)
+        {
+            AsyncArchiver.Stop(server.Options);
+        }
+
+        var control = await server.ReadControlAsync(cancellationToken);
+        if (!control.IsClean)
+        {
+            // Backends of a killed postmaster may still write for a moment; only when they are gone the server is.
+            await leftovers.WaitForBackendsAsync(cancellationToken);
+        }
+
+        db.Forget();
+        PostgresLog.Stopped(
+            server.Logger, server.Options.NodeName, mode.ToString(), server.ElapsedMs(began), control.IsClean,
+            control.CheckpointLsn.ToString());
+        return control.ToShutdown();
+    }
+
+    public async Task KillAsync(CancellationToken cancellationToken)
+    {
+        var postmaster = tracker.Find();
+        if (postmaster is not null)
+        {
+            // Not for the remains of one that died by itself: until its poolers are paused they are not to be refused.
+            LetGoOfListeners();
+        }
+
+        await DataDirectoryProcesses.KillAllAsync(server.Options.DataDirectory, server.Time, cancellationToken, postmaster);
+        await tracker.WaitUntilReapedAsync(cancellationToken);
+        db.Forget();
+    }
+
+    public string? ReadCheckpointProgress() =>
+        tracker.Find() is { } postmaster ? ShutdownCheckpoint.ReadProgress(postmaster, server.Time) : null;
+
+    internal void LetGoOfListeners()
+    {
+        lock (_holding)
+        {
+            _hold?.Dispose();
+        }
+    }
+
+    /// <param name="fallback">The arguments that name the fallback configuration; null for the server's own.</param>
+    /// <param name="limits">See <see cref="ServerSettings.RaiseLimitsAsync"/>.</param>
+    internal async Task<(ProcessIdentity Postmaster, bool IsNew)> FindOrSpawnAsync(
+        string[]? fallback, CancellationToken cancellationToken, string[]? limits = null)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        return tracker.Find() is { } running ? (running, false)
+            : (await Spawn_NeedsGateAsync(fallback, readOnly: false, limits ?? [], cancellationToken), true);
+    }
+
+    internal async Task WaitUntilAcceptingAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        var began = server.Time.GetTimestamp();
+        while (true)
+        {
+            if (!postmaster.IsRunning)
+            {
+                throw DiedStarting(postmaster.Pid);
+            }
+
+            cancellationToken.ThrowIfCancellationRequested();
+            if (PostmasterFile.Read(server.Options.DataDirectory) is { Status: "ready" } file && file.Pid == postmaster.Pid)
+            {
+                if (file.Port != server.Options.Port)
+                {
+                    throw server.Unavailable(string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"listens on port {file.Port}, but the node's port in the PgCluster configuration is {server.Options.Port}"));
+                }
+
+                try
+                {
+                    await db.ScalarAsync("SELECT 1", cancellationToken);
+                    return;
+                }
+                catch (PostgresException e) when (e.SqlState != PostgresErrorCodes.CannotConnectNow)
+                {
+                    // A wrong password or a missing database does not get better by waiting.
+                    throw server.Unavailable("started, but refused the agent's connection", e);
+                }
+                catch (Exception e) when (e is NpgsqlException or TimeoutException)
+                {
+                    // It says ready a moment before it answers, and on a busy machine an answer takes its time: the caller's token is the
+                    // budget.
+                }
+            }
+
+            // Recovery may take hours, and then a tenth of a second does not count.
+            await (server.Time.GetElapsedTime(began) < TimeSpan.FromSeconds(10)
+                ? server.PollDelayAsync(cancellationToken)
+                : Task.Delay(TimeSpan.FromMilliseconds(100), server.Time, cancellationToken));
+        }
+    }
+
+    private async Task<ProcessIdentity> Spawn_NeedsGateAsync(
+        string[]? fallback, bool readOnly, string[] limits, CancellationToken cancellationToken)
+    {
+        if (server.Rewinding().Phase is { } phase and not RewindPhase.None)
+        {
+            throw server.Unavailable(phase == RewindPhase.Emptied
+                ? "cannot be started: a restore in place has taken its files; finish that restore, or run Repair-PgClusterNode"
+                : $"cannot be started: a rewind of its data directory did not finish (phase {phase}); run Repair-PgClusterNode to rewind "
+                    + "or reinitialize it");
+        }
+
+        LetGoOfListeners();
+        await leftovers.ClearAsync(cancellationToken);
+        if (!readOnly)
+        {
+            server.Mark.Remove();
+        }
+
+        server.SkippedTimelines.RemoveUnused();
+        if (File.Exists(server.InData(ServerInstance.StandbySignal)))
+        {
+            settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets);
+            server.CompleteSwitchSegments("cannot be started");
+        }
+
+        server.RememberConfigFile();
+        await managed.WriteBeforeStart_NeedsGateAsync(cancellationToken);
+        if (fallback is null)
+        {
+            server.Fallback.Remove();
+        }
+
+        tracker.Forget();
+        db.Forget();
+        _logOffset = LogTail.Length(server.Options.LogFile);
+        var process = await DetachedProcess.StartAsync(
+            new ProgramCommand(
+                Path.Combine(server.FindBinDirectory(), "postgres"),
+                ["-D", server.Options.DataDirectory, .. fallback ?? server.ConfigArguments, .. readOnly ? WithoutUpstream : limits])
+            {
+                Account = server.Owner,
+                WorkingDirectory = "/",
+
+                // An agent may run ahead of others (Nice= of its unit), so that it is not slow when they keep the machine busy; its server
+                // may not.
+                Niceness = -Math.Min(0, ProcessStat.Read(System.Environment.ProcessId)?.Niceness ?? 0),
+
+                // PostgreSQL would tell systemd of its own starts and stops in this service's name.
+                Environment = new Dictionary<string, string?> { ["NOTIFY_SOCKET"] = null },
+            },
+            server.Options.LogFile, cancellationToken);
+        var pid = process.Id;
+        var exit = process.WaitForExitAsync(CancellationToken.None);
+
+        // Disposed only when it has ended: before that the runtime would forget to tell those who wait.
+        _ = exit.ContinueWith(_ => process.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+        var identity = ProcessIdentity.Find(pid) ?? throw DiedStarting(pid);
+        tracker.Remember(identity, exit);
+        return identity;
+    }
+
+    /// <summary>
+    /// Only the archiver process is killed. Its command runs to its end, because a killed one may leave half a file in the archive.
+    /// </summary>
+    private async Task WaitForExitWithoutArchiverAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        var exit = tracker.WaitForExitAsync(postmaster, cancellationToken);
+        var archiver = await ShutdownCheckpoint
+            .WaitForAllButArchiverAsync(
+                postmaster, exit, server.Options.DataDirectory, server.FindBinDirectory, server.Time, cancellationToken);
+        if (archiver?.Signal(UnixSignal.Kill) == true)
+        {
+            PostgresLog.ArchiverEnded(server.Logger, server.Options.NodeName);
+            archive.RememberQueue();
+        }
+
+        await exit;
+    }
+
+    private void SayNotHeld(string why)
+    {
+        if (!Interlocked.Exchange(ref _saidNotHeld, true))
+        {
+            PostgresLog.NotHeld(server.Logger, server.Options.NodeName, why);
+        }
+    }
+
+    private PgClusterException DiedStarting(int pid)
+    {
+        // An error goes to callers and into etcd, and a log has the statements of clients.
+        var log = LogTail.Read(server.Options.LogFile, _logOffset);
+        PostgresLog.DiedStarting(server.Logger, server.Options.NodeName, log);
+        var why = StartFailure.Find(log);
+        return server.Unavailable(
+            $"exited during startup (postmaster {pid}){(why is null ? "" : $": {why}")}\nThe server log is {server.Options.LogFile}",
+            remedy: why is null ? null : FaultySetting.RemedyFor(why, server, managed.Desired));
+    }
+}

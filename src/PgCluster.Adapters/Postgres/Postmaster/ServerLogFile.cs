@@ -1,0 +1,52 @@
+using System.Globalization;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>The file that takes the output of a node's server.</summary>
+internal static class ServerLogFile
+{
+    // The servers of playgrounds and tests must leave nothing in the host's log directory.
+    private static readonly string[] Temporary = ["tmp/", "var/tmp/", "dev/shm/"];
+
+    /// <summary>nodes.log_file; else in /var/log/postgresql, which logrotate covers; else see <see cref="OutsideFiles"/>.</summary>
+    /// <param name="root">The root of the file system.</param>
+    internal static string Of(string cluster, NodeConfig node, string root = "/")
+    {
+        if (node.LogFile.Length > 0)
+        {
+            return node.LogFile;
+        }
+
+        var owner = Directory.Exists(node.DataDirectory) ? OsAccount.ToActAs(node.DataDirectory) : null;
+        return Rotated(cluster, node, root) is { } file && PathAccess.CanAppend(file, owner) ? file : Outside(node.DataDirectory);
+    }
+
+    /// <summary>The same, unless the running server was started with another of the default files, as by an earlier version.</summary>
+    internal static string InUse(string cluster, NodeConfig node)
+    {
+        var output = DataDirectoryProcesses.FindPostmaster(node.DataDirectory) is { } postmaster
+            ? string.Create(CultureInfo.InvariantCulture, $"/proc/{postmaster.Pid}/fd/2")
+            : null;
+        return Candidates(cluster, node).FirstOrDefault(file => output is not null && Posix.IsSameFile(file, output)) ?? Of(cluster, node);
+    }
+
+    /// <summary>Every file that it may be, for a caller that does not have the rights of the server's user.</summary>
+    internal static IEnumerable<string> Candidates(string cluster, NodeConfig node) => node.LogFile.Length > 0 ? [node.LogFile]
+        : new[] { Rotated(cluster, node, "/"), Outside(node.DataDirectory) }.OfType<string>();
+
+    /// <summary>The default where the server has no place in /var/log/postgresql.</summary>
+    internal static string Outside(string dataDirectory) => Path.TrimEndingDirectorySeparator(dataDirectory) + ".log" is var beside
+        && (File.Exists(beside) || !Directory.Exists(dataDirectory) || PathAccess.CanAppend(beside, OsAccount.ToActAs(dataDirectory)))
+            ? beside
+            : new OutsideFiles(dataDirectory).PathOf("log");
+
+    private static string? Rotated(string cluster, NodeConfig node, string root)
+    {
+        var data = Path.GetFullPath(node.DataDirectory);
+        var name = DebianCluster.Find(data, root) is { } debian ? $"{debian.Version}-{debian.Name}"
+            : Temporary.Any(directory => data.StartsWith(Path.Combine(root, directory), StringComparison.Ordinal)) ? null
+            : $"{cluster}-{node.Name}";
+        return name is null ? null : Path.Combine(root, "var/log/postgresql", $"postgresql-{name}.log");
+    }
+}

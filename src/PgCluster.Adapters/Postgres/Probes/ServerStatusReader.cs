@@ -1,0 +1,236 @@
+using System.Globalization;
+using System.Text.Json;
+using Npgsql;
+using PgCluster.Adapters.Archive;
+using PgCluster.Adapters.Backups;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>The regular probe of the local server: its process, its data directory and, if it answers, the server itself.</summary>
+internal sealed class ServerStatusReader(
+    ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerArchive archive, StandbyRestart restart,
+    BaseBackupObstacles obstacles, UnreplayedWal unreplayed)
+{
+    // Each report is written to etcd, and a history grows with every failover.
+    private const int ReportedAncestors = 4;
+
+    private readonly CollationWatch _collations = new(server.Time);
+    private readonly ProgramWatch _program = new(server.Time);
+    private readonly LoginProbe _login = new(server);
+    private readonly DurabilityProbe _durability = new();
+    private volatile int _respondedPid;
+
+    internal async Task<PostgresStatus> ReadAsync(CancellationToken cancellationToken)
+    {
+        if (tracker.Find() is not { } postmaster)
+        {
+            return await tracker.WhyMayBeRunningAsync(cancellationToken) is { } why
+                ? new PostgresStatus { State = NodeState.Unknown, PortTaken = true, Evidence = $"PostgreSQL may be running: {why}" }
+                : await ProbeDownAsync(cancellationToken) with { PortTaken = await tracker.IsPortTakenAsync(cancellationToken) };
+        }
+
+        if (server.IsDeposed())
+        {
+            // It may answer as a standby, but its WAL has not been compared with the leader's.
+            return await ProbeDownAsync(cancellationToken) with
+            {
+                State = NodeState.Starting,
+                PostmasterPid = postmaster.Pid,
+                ShuttingDown = PostmasterFile.Read(server.Options.DataDirectory) is { Status: "stopping" },
+                Evidence = string.Create(
+                    CultureInfo.InvariantCulture, $"postmaster {postmaster.Pid} is running, but this node is no longer the primary"),
+            };
+        }
+
+        // The software watchdog may have frozen the server while no agent was running. It continues only after this agent has reacquired
+        // the leader lease, so a wait for the connection would only delay the clients and could cause a failover.
+        if (_respondedPid == 0 && ProcessStat.Read(postmaster.Pid) is { State: 'T' })
+        {
+            return await ProbeSilentAsync(postmaster, new TimeoutException("the process is frozen"), cancellationToken);
+        }
+
+        try
+        {
+            var json = await db.ScalarAsync(ProbeQuery.Sql, cancellationToken);
+            _respondedPid = postmaster.Pid;
+            var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid), json!, cancellationToken);
+            if (status.PendingSettings.Count > 0)
+            {
+                status = ProbeQuery.WithPending(status, await db.AskIfAllowedAsync(ProbeQuery.PendingSql, cancellationToken));
+            }
+
+            if (status.State == NodeState.NotStreaming)
+            {
+                // Up to 15 a postmaster may go to sleep, for up to a minute, right after it was asked for a WAL receiver. Any signal wakes
+                // it, and this one means nothing to it without a message.
+                postmaster.Signal(UnixSignal.User1);
+                status = ProbeQuery.WithUnreplayed(status, json!, unreplayed, cancellationToken);
+            }
+
+            status = await archive.WithArchiveAsync(status, postmaster, cancellationToken);
+            status = await restart.WithFallbackAsync(status, postmaster, cancellationToken);
+            return status with
+            {
+                Restoring = server.IsRestoring(),
+                Ancestors = ReadAncestors(status.Timeline),
+                PendingSettings = _program.Read(postmaster.Pid, status.ServerVersion, server.Owner) is { } program
+                    ? [.. status.PendingSettings, program]
+                    : status.PendingSettings,
+                LoginFault = _login.Poll(postmaster),
+                CopyObstacle = obstacles.KnownCopyObstacle(postmaster),
+                OtherCollations = await _collations.ReadAsync(
+                    postmaster.Pid, server.Options.DataDirectory, sql => db.ScalarAsync(sql, cancellationToken)),
+            };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Not by its replay alone: an election would take what it has acknowledged for lost.
+            throw server.Unavailable("could not determine the end of its WAL", e);
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException or JsonException && !cancellationToken.IsCancellationRequested)
+        {
+            return postmaster.IsRunning
+                ? await ProbeSilentAsync(postmaster, e, cancellationToken)
+                : await ProbeDownAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>Completes a regular probe.</summary>
+    /// <param name="json">The result of <see cref="ProbeQuery.Sql"/>.</param>
+    private async Task<PostgresStatus> WithChecksAsync(PostgresStatus status, string json, CancellationToken cancellationToken) =>
+        status with
+        {
+            DurabilityGaps = await _durability.ReadAsync(json, status, sql => db.AskIfAllowedAsync(sql, cancellationToken)),
+        };
+
+    private async Task<PostgresStatus> ProbeDownAsync(CancellationToken cancellationToken)
+    {
+        // A server that is shutting down does not answer either, and may be waiting for its archiver.
+        if (tracker.Find() is null || server.IsDeposed())
+        {
+            AsyncArchiver.Stop(server.Options);
+        }
+
+        var status = new PostgresStatus { State = NodeState.Unknown };
+        try
+        {
+            var control = await server.ReadControlAsync(cancellationToken);
+
+            // A base backup carries its source's pg_control: it has never run, let alone crashed.
+            var isFreshBackup = !control.IsClean && File.Exists(server.InData("backup_label"));
+            var timeline = server.RoleOnDisk() == NodeRole.Primary
+                ? LocalWal.NewestTimeline(server.Options.DataDirectory, control.Timeline)
+                : control.Timeline;
+            return status with
+            {
+                State = control.IsClean || isFreshBackup ? NodeState.Stopped : NodeState.Crashed,
+                Data = DataDirectoryState.Cluster,
+                Role = server.RoleOnDisk(),
+                Deposed = server.IsDeposed(),
+                HalfRewound = server.Rewinding().Phase != RewindPhase.None,
+                Restoring = server.IsRestoring(),
+                Timeline = timeline,
+                Ancestors = ReadAncestors(timeline),
+                Lsn = control.CheckpointLsn,
+                SystemIdentifier = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
+                ServerVersion = PostgresBinaries.ReadMajor(server.Options.DataDirectory)?.ToString(CultureInfo.InvariantCulture),
+                Evidence = server.Rewinding().Phase == RewindPhase.Emptied
+                    ? "PostgreSQL is not running; a restore in place has taken its relation files"
+                    : isFreshBackup
+                    ? "PostgreSQL is not running; the data directory is a base backup that has never been started"
+                    : $"PostgreSQL is not running; pg_control has state {control.State} and checkpoint {control.CheckpointLsn}",
+            };
+        }
+        catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException)
+        {
+            status = LookAtDirectory(status with { Evidence = $"PostgreSQL is not running; {e.Message}" });
+        }
+
+        try
+        {
+            // Checked again, because an operator who has corrected the files adds the node again at once.
+            return status.Data == DataDirectoryState.Empty && obstacles.HasConfigurationObstacle
+                ? status with { CopyObstacle = await obstacles.FindConfigurationObstacleAsync(cancellationToken) }
+                : status;
+        }
+        catch (PgClusterException)
+        {
+            return status;
+        }
+    }
+
+    private TimelineSwitch[]? ReadAncestors(int timeline)
+    {
+        try
+        {
+            return [.. LocalWal.ReadHistory(server.InData("pg_wal"), timeline).Switches.TakeLast(ReportedAncestors)];
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            return null;
+        }
+    }
+
+    private PostgresStatus LookAtDirectory(PostgresStatus status)
+    {
+        try
+        {
+            return server.Swap().IsCutShort
+                ? status with
+                {
+                    Data = DataDirectoryState.Empty,
+                    Evidence = "the agent stopped while it was moving a base backup into place; a new base backup is needed"
+                }
+                : BackupLocation.OfData(server.Options.DataDirectory).IsEmpty
+                ? status with
+                {
+                    Data = DataDirectoryState.Empty,
+                    Evidence =
+                        $"PostgreSQL is not initialized: the data directory {server.Options.DataDirectory} is "
+                            + $"{(Directory.Exists(server.Options.DataDirectory) ? "empty" : "missing")}"
+                }
+                : ControlFile.IsIn(server.Options.DataDirectory) ? status
+                : status with
+                {
+                    Data = DataDirectoryState.Other,
+                    Evidence = $"the data directory {server.Options.DataDirectory} is not empty, but contains no PostgreSQL cluster"
+                        + " (global/pg_control is missing or damaged)"
+                };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return status with { Evidence = $"could not read the data directory {server.Options.DataDirectory}: {e.Message}" };
+        }
+    }
+
+    private async Task<PostgresStatus> ProbeSilentAsync(ProcessIdentity postmaster, Exception cause, CancellationToken cancellationToken)
+    {
+        var down = await ProbeDownAsync(cancellationToken);
+        if (down.HasLostData)
+        {
+            var fault = new LoginFault($"its data directory {server.Options.DataDirectory} was deleted or damaged", AffectsAll: true);
+            down = down with { PostmasterPid = postmaster.Pid, LoginFault = fault };
+            return down with { Evidence = down.SessionFault! };
+        }
+
+        var file = PostmasterFile.Read(server.Options.DataDirectory);
+
+        // Before a server listens, only postmaster.pid shows that it is starting. One that has responded has merely lost that file.
+        var isStarting = cause is PostgresException { SqlState: PostgresErrorCodes.CannotConnectNow }
+            || (file is null ? _respondedPid != postmaster.Pid : file.Pid != postmaster.Pid || file.Status != "ready");
+        return down with
+        {
+            State = isStarting ? NodeState.Starting : NodeState.Unknown,
+            PostmasterPid = postmaster.Pid,
+            ShuttingDown = file is { Status: "stopping" },
+            LoginFault = isStarting ? null : _login.Poll(postmaster),
+            RefusesAgent = !isStarting
+                && (ServerProbe.IsRefusal(cause) || cause is PostgresException { SqlState: PostgresErrorCodes.TooManyConnections }),
+            Evidence = string.Create(
+                CultureInfo.InvariantCulture,
+                $"postmaster {postmaster.Pid} is running ({(file is { Status.Length: > 0 } ? file.Status : "starting")}) "
+                + $"but not responding: {ServerInstance.Describe(cause)}"),
+        };
+    }
+}

@@ -1,0 +1,143 @@
+using System.Globalization;
+using PgCluster.Adapters.Backups;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// A new copy of the upstream. The node's old files stay as they are until it is complete: <see cref="BackupLocation"/> says where it lies
+/// meanwhile, <see cref="BackupSwap"/> puts it in place.
+/// </summary>
+internal sealed class BaseBackup(
+    string dataDirectory, RewindWork rewind, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
+{
+    private static readonly string[] AccessFiles = ["pg_hba.conf", "pg_ident.conf"];
+
+    private readonly BackupLocation _data = BackupLocation.OfData(dataDirectory);
+    private List<BackupLocation> _places = [];
+
+    /// <summary>True when the copy was restored from the backup repository, and so needs WAL from the archive.</summary>
+    internal bool IsFromRepository { get; private set; }
+
+    /// <summary>Where the node's own configuration lies while it is copied.</summary>
+    internal static string OwnFiles(BackupLocation data) => Path.Combine(data.Work, "own");
+
+    /// <summary>Removes what was replaced and not kept, and whatever earlier tries left.</summary>
+    internal static void RemoveLeftovers(IEnumerable<BackupLocation> places)
+    {
+        foreach (var work in places.Select(place => place.Work).Where(Directory.Exists))
+        {
+            Directory.Delete(work, recursive: true);
+        }
+    }
+
+    /// <summary>Copies the upstream, with the node's own configuration.</summary>
+    /// <param name="repository">The source to try first; null for none.</param>
+    /// <returns>The data directory of the complete copy, which is not in place yet.</returns>
+    internal async Task<string> CopyAsync(
+        StandbyFromBackup? repository, Action<CopyProgress>? progress, CancellationToken cancellationToken)
+    {
+        var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
+        _places = BackupLocation.Find(dataDirectory, tablespaces);
+        if (CopyObstacle.Of(_places) is { } obstacle)
+        {
+            throw new PgClusterException(Reason.PreflightFailed, $"cannot reinitialize the node from {link.Upstream.Name}: {obstacle}");
+        }
+
+        await tools.EndLeftoversAsync(cancellationToken);
+        RemoveLeftovers(_places);
+        try
+        {
+            _places.ForEach(place => PrivateDirectory.Create(place.Work, owner));
+
+            // Before the copy: whatever is wrong with one of these files costs no copy then.
+            var own = SaveOwnFiles();
+            IsFromRepository = repository is not null && await repository.TryRestoreAsync(link, _places, progress, cancellationToken);
+            if (!IsFromRepository)
+            {
+                await RunAsync(link, tools, _places, tablespaces, progress, cancellationToken);
+            }
+
+            if (own is not null)
+            {
+                NodeFiles.Copy(_data.Copy, IsForeign() ? AccessFiles.Intersect(NodeFiles.Find(_data.Copy)) : [], own, owner);
+                NodeFiles.Restore(own, _data.Copy, owner);
+            }
+
+            new DataReplacement(_places, owner).LinkCopy();
+            return _data.Copy;
+        }
+        catch
+        {
+            // A disk that is full of half a clone helps nobody.
+            RemoveLeftovers(_places);
+            throw;
+        }
+    }
+
+    /// <summary>Runs pg_basebackup into the copies of these places. The upstream's slot, if there is one, retains the WAL.</summary>
+    /// <param name="tablespaces">The locations on the upstream.</param>
+    internal static Task RunAsync(
+        UpstreamLink link, RejoinTools tools, IReadOnlyList<BackupLocation> places, IReadOnlyList<BackupLocation> tablespaces,
+        Action<CopyProgress>? progress, CancellationToken cancellationToken)
+    {
+        var (source, environment) = link.ReplicationArguments("pgcluster-clone");
+        string[] slot = link.Upstream.Slot is { Length: > 0 } name ? ["--slot=" + name] : [];
+        return tools.CopyAsync(
+            "pg_basebackup",
+            [.. places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. slot],
+            environment, progress, cancellationToken);
+
+        string ArgumentOf(BackupLocation place) => place.IsTablespace
+            ? $"--tablespace-mapping={Escape(tablespaces.Single(theirs => theirs.Link == place.Link).Location)}={Escape(place.Copy)}"
+            : (place.Link == BackupLocation.Wal ? "--waldir=" : "--pgdata=") + place.Copy;
+
+        static string Escape(string path) => path.Replace("=", "\\=", StringComparison.Ordinal);
+    }
+
+    /// <summary>
+    /// Puts the copy in place. Returns where the old data directory is kept; null when it is only kept until <see cref="RemoveLeftovers"/>.
+    /// </summary>
+    internal string? Swap(bool keepOld)
+    {
+        var kept = new DataReplacement(_places, owner).Swap(keepOld && Directory.Exists(_data.Location) ? NameForOld() : null);
+        rewind.Remove();
+        return kept;
+    }
+
+    /// <summary>Where the node's own configuration lies meanwhile; null when it has none.</summary>
+    private string? SaveOwnFiles()
+    {
+        if (rewind.Phase != RewindPhase.None)
+        {
+            // The data directory may have the configuration of another node by now.
+            return rewind.OwnFiles;
+        }
+
+        if (!Directory.Exists(_data.Location) || NodeFiles.Find(_data.Location) is not { Count: > 0 } own)
+        {
+            return null;
+        }
+
+        NodeFiles.Copy(_data.Location, own, OwnFiles(_data), owner);
+        return OwnFiles(_data);
+    }
+
+    /// <summary>The access rules of another cluster must not apply to this one's data. Those of an earlier version are the node's.</summary>
+    private bool IsForeign() => ControlFile.IsIn(_data.Location) && SystemOf(_data.Location) != SystemOf(_data.Copy)
+        && PostgresBinaries.ReadMajor(_data.Location) == PostgresBinaries.ReadMajor(_data.Copy);
+
+    private static ulong? SystemOf(string directory) =>
+        ControlFile.TryParse(File.ReadAllBytes(Path.Combine(directory, "global", "pg_control")))?.SystemIdentifier;
+
+    private string NameForOld()
+    {
+        var name = $"before-{time.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture)}";
+        var free = name;
+        for (var i = 2; _places.Exists(place => Directory.Exists(place.Named(free))); i++)
+        {
+            free = string.Create(CultureInfo.InvariantCulture, $"{name}-{i}");
+        }
+
+        return free;
+    }
+}

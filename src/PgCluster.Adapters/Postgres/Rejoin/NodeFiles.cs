@@ -1,0 +1,143 @@
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// The files of a data directory that belong to the node and not to the data: its configuration, whatever that includes, certificates and
+/// keys. Both pg_rewind and a base backup bring the source's instead.
+/// </summary>
+internal static class NodeFiles
+{
+    // A log that somebody writes into the data directory is no configuration.
+    private const long MaxBytes = 16 << 20;
+    private const int MaxDepth = 10;
+
+    private static readonly HashSet<string> ServersOwn = new(StringComparer.Ordinal)
+    {
+        "PG_VERSION", "backup_label", "backup_label.old", "backup_manifest", "current_logfiles", "current_logfiles.tmp", "fallback_promote",
+        "postgresql.auto.conf.tmp", "postmaster.opts", "postmaster.pid", "promote", "recovery.signal", "standby.signal", "tablespace_map",
+        "tablespace_map.old",
+    };
+
+    /// <summary>Their paths, relative to the data directory.</summary>
+    internal static IReadOnlyList<string> Find(string dataDirectory)
+    {
+        var found = TopLevel(dataDirectory).ToHashSet(StringComparer.Ordinal);
+        foreach (var file in new[] { "postgresql.conf", ServerSettings.FileName })
+        {
+            AddIncluded(dataDirectory, Path.Combine(dataDirectory, file), found, 0);
+        }
+
+        return [.. found.Order(StringComparer.Ordinal)];
+    }
+
+    internal static void Copy(string from, IEnumerable<string> files, string to, OsAccount? owner)
+    {
+        PrivateDirectory.Create(to, owner);
+        foreach (var file in files)
+        {
+            var folder = to;
+            foreach (var part in file.Split(Path.DirectorySeparatorChar)[..^1])
+            {
+                folder = Path.Combine(folder, part);
+                PrivateDirectory.Create(folder, owner);
+            }
+
+            PrivateDirectory.CopyFile(Path.Combine(from, file), Path.Combine(to, file), owner);
+        }
+    }
+
+    /// <summary>Gives a new data directory the subdirectories that initdb does not create, such as those for logs or keys.</summary>
+    internal static void LinkDirectories(string from, string to, OsAccount? owner)
+    {
+        using var rights = FileSystemIdentity.Of(owner);
+        foreach (var name in BackupLocation.Content(from).Where(name => name is "pg_log" || !IsServersDirectory(name)))
+        {
+            if (new DirectoryInfo(Path.Combine(from, name)) is { Exists: true } directory)
+            {
+                Link(directory, Path.Combine(to, name));
+            }
+        }
+
+        static bool IsServersDirectory(string name) => name is "base" or "global" || name.StartsWith("pg_", StringComparison.Ordinal);
+
+        static void Link(FileSystemInfo entry, string path)
+        {
+            if (entry is DirectoryInfo { LinkTarget: null } directory)
+            {
+                PrivateDirectory.Create(path, null);
+                Array.ForEach(directory.GetFileSystemInfos(), child => Link(child, Path.Combine(path, child.Name)));
+                return;
+            }
+
+            File.Delete(path);
+            try
+            {
+                Posix.Link(entry.FullName, path);
+            }
+            catch (IOException)
+            {
+                // The kernel links only the files that the user owns or may write.
+                PrivateDirectory.CopyFile(entry.FullName, path, null);
+            }
+        }
+    }
+
+    /// <summary>Puts saved files into a data directory and takes away those beside them that came from elsewhere.</summary>
+    internal static void Restore(string saved, string dataDirectory, OsAccount? owner)
+    {
+        using var rights = FileSystemIdentity.Of(owner);
+        var own = Directory.EnumerateFiles(saved, "*", SearchOption.AllDirectories).Select(path => Path.GetRelativePath(saved, path))
+            .ToList();
+        foreach (var foreign in TopLevel(dataDirectory).Except(own, StringComparer.Ordinal))
+        {
+            File.Delete(Path.Combine(dataDirectory, foreign));
+        }
+
+        Copy(saved, own, dataDirectory, owner);
+    }
+
+    /// <summary>The existing files that a line of a configuration file includes, in order; null for any other kind of line.</summary>
+    internal static IEnumerable<string>? IncludedBy(string line, string file)
+    {
+        if (ConfLine.Parse(line) is not { Name: "include" or "include_if_exists" or "include_dir" } directive)
+        {
+            return null;
+        }
+
+        // Like PostgreSQL, the default options skip hidden files.
+        var full = Path.GetFullPath(directive.Value, Path.GetDirectoryName(file)!);
+        var included = directive.Name != "include_dir" ? [full]
+            : Directory.Exists(full) ? Directory.GetFiles(full, "*.conf", new EnumerationOptions())
+            : [];
+        return included.Where(File.Exists).Order(StringComparer.Ordinal);
+    }
+
+    private static IEnumerable<string> TopLevel(string dataDirectory) =>
+        new DirectoryInfo(dataDirectory).EnumerateFiles()
+            .Where(file => !ServersOwn.Contains(file.Name) && Posix.IsFileOrLink(file.FullName)
+                && (file.LinkTarget is not null || file.Length <= MaxBytes))
+            .Select(file => file.Name);
+
+    /// <summary>The name by which a path passes through a directory; null if it does not.</summary>
+    private static string? AncestorThatIs(string directory, string path) => Path.GetDirectoryName(path) is not { } parent ? null
+        : Posix.IsSameFile(parent, directory) ? parent
+        : AncestorThatIs(directory, parent);
+
+    /// <summary>Follows include, include_if_exists and include_dir, as far as they stay inside the data directory.</summary>
+    private static void AddIncluded(string dataDirectory, string file, HashSet<string> found, int depth)
+    {
+        if (depth > MaxDepth || !File.Exists(file))
+        {
+            return;
+        }
+
+        foreach (var one in File.ReadLines(file).SelectMany(line => IncludedBy(line, file) ?? []))
+        {
+            if (AncestorThatIs(dataDirectory, one) is { } ancestor && found.Add(Path.GetRelativePath(ancestor, one)))
+            {
+                AddIncluded(dataDirectory, one, found, depth + 1);
+            }
+        }
+    }
+}

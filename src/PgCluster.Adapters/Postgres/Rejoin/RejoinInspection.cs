@@ -1,0 +1,92 @@
+using System.Globalization;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>Reads the facts for <see cref="RejoinRule"/> from the local server and from its upstream.</summary>
+internal sealed class RejoinInspection(
+    ServerInstance server, UpstreamConfig upstreamConfig, BaseBackupObstacles obstacles, ServerStatusReader probe)
+{
+    internal async Task<RejoinSituation> RunAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        // In this order: what streams on meanwhile is not taken for ahead of its upstream.
+        var node = await InspectNodeAsync(cancellationToken);
+        var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
+        return await upstreamConfig.ReachAsync(upstream, async () =>
+        {
+            var from = await link.ReadAsync(cancellationToken);
+
+            // Half a swap says nothing of where the node's files lie: the copy asks again when it has taken that back.
+            node = server.Swap().IsCutShort ? node
+                : node with
+                {
+                    CopyObstacle = CopyObstacle.Of(
+                        BackupLocation.Find(server.Options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken)))
+                };
+            if (node is { HasData: false, CopyObstacle: null } && await obstacles.NeedsOwnConfigurationAsync(link, cancellationToken))
+            {
+                node = node with { CopyObstacle = await obstacles.FindConfigurationObstacleAsync(cancellationToken) };
+            }
+
+            if (node.HasData && node.SystemIdentifier == from.SystemIdentifier && node.History.ForkFrom(from.History)?.Lsn < from.OldestWal)
+            {
+                node = node with { HasRestoreCommand = await HasRestoreCommandAsync(cancellationToken) };
+            }
+
+            return new RejoinSituation(
+                node.NextWal < from.OldestWal ? node with { NextWal = await FindNextWalAsync(node, cancellationToken) } : node, from);
+        });
+    }
+
+    private async Task<RejoinNode> InspectNodeAsync(CancellationToken cancellationToken)
+    {
+        var status = await probe.ReadAsync(cancellationToken);
+        if (status.HasLostData)
+        {
+            return new RejoinNode { HasData = false, IsDamaged = status.Data == DataDirectoryState.Other };
+        }
+
+        var control = await ControlData.ReadAsync(
+            server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
+        var node = new RejoinNode
+        {
+            SystemIdentifier = control.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
+            Running = status.PostmasterPid != 0,
+
+            // A former primary that another program has run in recovery may have WAL beyond its last checkpoint, like any standby.
+            Role = status is { Deposed: true, PostmasterPid: 0 } && control.Control.State == ControlState.ShutDownInRecovery
+                ? NodeRole.Standby
+                : status.Role,
+            CleanShutdown = control.Control.IsClean,
+            Checkpoint = control.Control.CheckpointLsn,
+            CanBeRewound = control.CanBeRewound,
+            HalfRewound = server.Rewinding().Phase != RewindPhase.None,
+            IsEmptied = server.Rewinding().Phase == RewindPhase.Emptied,
+        };
+        if (status is { State: NodeState.Running or NodeState.NotStreaming, Timeline: > 0 })
+        {
+            return node with
+            {
+                History = LocalWal.ReadHistory(server.InData("pg_wal"), status.Timeline),
+                WalEnd = status.Lsn,
+                NextWal = status.State == NodeState.NotStreaming ? status.ReplayLsn : null,
+            };
+        }
+
+        var wal = LocalWal.Read(server.Options.DataDirectory, control);
+        return node with { History = wal.History, WalEnd = wal.End, NextWal = wal.End };
+    }
+
+    private Task<bool> HasRestoreCommandAsync(CancellationToken cancellationToken) =>
+        server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken);
+
+    /// <summary>
+    /// What takes a while to find out, and is asked for only where it decides: a server that runs may have more on disk than it has
+    /// replayed, and an archive what its upstream has not.
+    /// </summary>
+    private async Task<Lsn?> FindNextWalAsync(RejoinNode node, CancellationToken cancellationToken) =>
+        await HasRestoreCommandAsync(cancellationToken) ? null
+            : !node.Running ? node.NextWal
+            : LocalWal.Read(server.Options.DataDirectory, await ControlData.ReadAsync(
+                server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).End;
+}

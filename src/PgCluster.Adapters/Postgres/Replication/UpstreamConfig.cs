@@ -1,0 +1,117 @@
+using System.Globalization;
+using Npgsql;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Builds the settings and connections that point to an upstream, and keeps the connection options that an operator has set.
+/// </summary>
+internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, ServerSettings settings)
+{
+    /// <summary>primary_conninfo of a standby while it is detached.</summary>
+    internal const string DetachedConnectionFile = "pgcluster.primary_conninfo";
+
+    /// <summary>
+    /// primary_conninfo that leads to <paramref name="upstream"/>, keeping whatever else an operator put there (sslmode and the like).
+    /// </summary>
+    internal static string BuildConnectionInfo(LocalPostgresOptions options, string? existing, UpstreamAddress upstream)
+    {
+        var old = ConnectionInfo.TryParse(existing ?? "") ?? ConnectionInfo.Empty;
+        var wanted = options.Proof.AddTo(old, PostgresBinaries.ReadMajor(options.DataDirectory))
+            .With("application_name", options.NodeName)
+            .With("host", upstream.Host)
+            .With("hostaddr", KnownHost.Of(upstream.Host).FallbackAddress ?? "")
+            .With("port", upstream.Port.ToString(CultureInfo.InvariantCulture))
+            .WithUser(options.ReplicationUser.Length > 0 ? options.ReplicationUser : options.User);
+        if (options.PassFile.Length > 0)
+        {
+            wanted = wanted.With("passfile", options.PassFile);
+        }
+
+        // The same in other words stays as it is written: PostgreSQL compares the text and would restart the WAL receiver.
+        return existing is not null && wanted.SameAs(old) ? existing : wanted.ToString();
+    }
+
+    internal string BuildConnectionInfo(string? existing, UpstreamAddress upstream) =>
+        BuildConnectionInfo(server.Options, existing, upstream);
+
+    internal bool SetUpstream(PostgresAutoConf conf, UpstreamAddress upstream, string? inForce = null) =>
+        StandbySettings.ClearRecoveryTargets(conf) | (server.Options.UpstreamElsewhere
+            ? conf.Remove("primary_conninfo") | conf.Remove("recovery_target_timeline") | conf.Remove("primary_slot_name")
+            : conf.Set("primary_conninfo", WithDatabase(BuildConnectionInfo(ExistingConnectionInfo(conf) ?? inForce, upstream)))
+            | conf.Set("recovery_target_timeline", "latest")
+            | (upstream.Slot is { } slot && (slot.Length > 0 || conf.Get("primary_slot_name") is not null)
+                && conf.Set("primary_slot_name", slot)));
+
+    /// <summary>Empties primary_conninfo, but keeps what stood there: only an operator knows its sslmode and the like.</summary>
+    internal bool Detach(PostgresAutoConf conf, StandbySnapshot look)
+    {
+        var text = conf.Get("primary_conninfo") ?? look.ConnectionInfo;
+        if (text.Length > 0)
+        {
+            // Written first: after a crash in between, what stands in the configuration counts.
+            DurableFile.Replace(server.InData(DetachedConnectionFile), text, ServerInstance.PrivateFile, server.Owner, flush: true);
+        }
+
+        return conf.Set("primary_conninfo", "");
+    }
+
+    internal string? ExistingConnectionInfo(PostgresAutoConf conf) =>
+        conf.Get("primary_conninfo") is { Length: > 0 } text ? text
+        : File.Exists(server.InData(DetachedConnectionFile)) ? File.ReadAllText(server.InData(DetachedConnectionFile))
+        : null;
+
+    /// <summary>
+    /// primary_conninfo where an operator or Patroni wrote it elsewhere than ALTER SYSTEM does; null when it stands there, or nowhere.
+    /// </summary>
+    internal async Task<string?> ConnectionInForceAsync(CancellationToken cancellationToken)
+    {
+        if (server.Options.UpstreamElsewhere || !File.Exists(server.InData("PG_VERSION"))
+            || ExistingConnectionInfo(await settings.ReadAsync(cancellationToken)) is not null)
+        {
+            return null;
+        }
+
+        var text = await db.AskIfRunningAsync("SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'", cancellationToken)
+            ?? await server.ReadConfiguredAsync("primary_conninfo", cancellationToken);
+        return text is "" ? null : text;
+    }
+
+    internal async Task<UpstreamLink> LinkAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        // A rewind that was cut short may have left another node's configuration in the data directory, a swap none at all.
+        var work = server.Rewinding();
+        var own = work.Phase != RewindPhase.None ? work.OwnFiles
+            : server.Swap().IsCutShort ? BaseBackup.OwnFiles(BackupLocation.OfData(server.Options.DataDirectory))
+            : server.Options.DataDirectory;
+        var conf = await settings.ReadAsync(cancellationToken, own);
+        var existing = ExistingConnectionInfo(conf)
+            ?? (own == server.Options.DataDirectory ? await ConnectionInForceAsync(cancellationToken) : null);
+        return new UpstreamLink(server.Options, upstream, BuildConnectionInfo(existing, upstream), server.Database);
+    }
+
+    internal async Task<T> ReachAsync<T>(UpstreamAddress upstream, Func<Task<T>> call)
+    {
+        try
+        {
+            return await call();
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException)
+        {
+            throw server.Unavailable($"could not query its upstream server {upstream.Name}", e);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw server.Unavailable($"could not rejoin as a standby of {upstream.Name}", e);
+        }
+    }
+
+    /// <summary>Streaming needs no database, but from PostgreSQL 17 on a standby asks one which logical slots it has to copy.</summary>
+    private string WithDatabase(string primaryConnectionInfo) =>
+        PostgresBinaries.ReadMajor(server.Options.DataDirectory) is null or >= LogicalSlots.FirstVersion
+            && ConnectionInfo.TryParse(primaryConnectionInfo) is { } info && info["dbname"] is null or ""
+            ? info.With("dbname", server.Database.Configured).ToString()
+            : primaryConnectionInfo;
+}

@@ -1,0 +1,177 @@
+using Npgsql;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Waits until a standby whose primary_conninfo was emptied receives nothing more and never will again by itself. That the WAL receiver is
+/// gone does not prove it: the startup process may be about to ask for the next one with what it read before. So it is watched until it has
+/// certainly read the configuration again.
+/// </summary>
+internal sealed class UpstreamDetachment
+{
+    private const string BetweenTries = "Timeout RecoveryRetrieveRetryInterval";
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(1);
+
+    // How long the startup process gets to end the receiver itself, which keeps an error out of the log.
+    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(20);
+
+    private static readonly TimeSpan StalledAfter = TimeSpan.FromMilliseconds(300);
+
+    private readonly NpgsqlConnection _connection;
+    private readonly TimeProvider _time;
+    private readonly ProcessIdentity _startup;
+
+    private StandbySnapshot _look;
+    private ProcessSleep _before;
+    private bool _oneSleep;
+    private bool _isStalled;
+
+    private UpstreamDetachment(
+        NpgsqlConnection connection, TimeProvider time, ProcessIdentity startup, StandbySnapshot look, ProcessSleep sleep)
+    {
+        _connection = connection;
+        _time = time;
+        _startup = startup;
+        _look = look;
+        _before = sleep;
+    }
+
+    /// <summary>Call it when the configuration is written. Null when the server stopped being a standby meanwhile.</summary>
+    /// <param name="hasReloaded">True if an earlier call has seen the startup process read this configuration.</param>
+    internal static async Task<DetachedStandby?> WaitAsync(
+        NpgsqlConnection connection, StandbySnapshot first, bool hasReloaded, TimeProvider time, CancellationToken cancellationToken)
+    {
+        // A startup process that is in restore_command reads its configuration before it asks for a WAL receiver, however late that is.
+        if (Begin(connection, first, time) is not { } detachment
+            || !(hasReloaded || await detachment.WaitUntilReadAgainAsync(() => detachment.RestoreCommand() is not null, cancellationToken))
+            || !await detachment.WaitUntilNothingIsReceivedAsync(cancellationToken))
+        {
+            return null;
+        }
+
+        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken);
+        return new DetachedStandby(Math.Max(timeline, first.ReceiverTimeline), detachment._look.Received, detachment._look.Replayed)
+        {
+            IsStalled = detachment._isStalled,
+        };
+    }
+
+    /// <summary>Waits until the startup process has read its configuration again.</summary>
+    /// <returns>The restore_command that keeps it from doing so for longer than <paramref name="patience"/>; otherwise null.</returns>
+    internal static async Task<ProcessIdentity?> WaitForReloadAsync(
+        NpgsqlConnection connection, StandbySnapshot first, TimeSpan patience, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var began = time.GetTimestamp();
+        ProcessIdentity? overdue = null;
+        if (Begin(connection, first, time) is { } watch)
+        {
+            await watch.WaitUntilReadAgainAsync(IsOver, cancellationToken);
+        }
+
+        return overdue;
+
+        bool IsOver()
+        {
+            var (waited, command) = (time.GetElapsedTime(began), watch.RestoreCommand());
+            overdue = command is { } running && (waited > patience || ProcessTree.AgeOf(running) > patience) ? running : null;
+            return overdue is not null || waited > patience * 2;
+        }
+    }
+
+    private static UpstreamDetachment? Begin(NpgsqlConnection connection, StandbySnapshot first, TimeProvider time) =>
+        ProcessIdentity.Find(first.StartupPid) is { } startup && startup.Signal(UnixSignal.Hangup)
+            && ProcessSleep.Read(startup.Pid) is { } sleep
+            ? new UpstreamDetachment(connection, time, startup, first, sleep)
+            : null;
+
+    private ProcessIdentity? RestoreCommand() => ProcessTree.ChildrenOf(_startup.Pid) is [var command, ..] ? command : null;
+
+    /// <summary>
+    /// The startup process reads its configuration between any two records it replays and each time a wait for WAL ends. So it has read it
+    /// when, after it took the signal, it went to sleep in such a wait, or waits on behalf of a record, or has replayed two records more.
+    /// </summary>
+    /// <param name="isEnough">Ends the wait earlier; asked once the signal is taken.</param>
+    private async Task<bool> WaitUntilReadAgainAsync(Func<bool> isEnough, CancellationToken cancellationToken)
+    {
+        Lsn? replayed = null;
+        var (records, began) = (0, _time.GetTimestamp());
+        while (await LookAsync(cancellationToken))
+        {
+            if (!_before.IsPending(UnixSignal.Hangup))
+            {
+                records += replayed is { } last && _look.Replayed != last ? 1 : 0;
+                replayed = _look.Replayed;
+                if (records >= 2 || (_oneSleep && IsWaitOfReplay(_look.StartupWaitsFor)) || isEnough())
+                {
+                    return true;
+                }
+            }
+            else if (_time.GetElapsedTime(began) > StalledAfter && IsStalledInReplay())
+            {
+                return _isStalled = true;
+            }
+
+            await Task.Delay(Poll, _time, cancellationToken);
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// True if the process is stopped or hangs in I/O, with the signal pending. From these waits, it cannot request a WAL receiver without
+    /// reading its configuration first.
+    /// </summary>
+    private bool IsStalledInReplay() => ProcessStat.Read(_startup.Pid) is { State: 'D' or 'T' or 't' }
+        && (IsWaitOfReplay(_look.StartupWaitsFor) || _look.StartupWaitsFor.StartsWith("IO DataFile", StringComparison.Ordinal));
+
+    private async Task<bool> WaitUntilNothingIsReceivedAsync(CancellationToken cancellationToken)
+    {
+        var began = _time.GetTimestamp();
+        while (_look.ReceiverPid != 0)
+        {
+            // It ends the receiver only when it needs more WAL: behind a backlog, a pause or a delay that may be never.
+            if (_time.GetElapsedTime(began) > Patience)
+            {
+                EndReceiver();
+            }
+
+            await Task.Delay(Poll, _time, cancellationToken);
+            if (!await LookAsync(cancellationToken))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private void EndReceiver()
+    {
+        if (_look.ReceiverPid != 0)
+        {
+            ProcessIdentity.Find(_look.ReceiverPid)?.Signal(UnixSignal.Terminate);
+        }
+    }
+
+    /// <summary>Looks at the server with a look at the process before and after. False when it is no standby any more.</summary>
+    private async Task<bool> LookAsync(CancellationToken cancellationToken)
+    {
+        if (ProcessSleep.Read(_startup.Pid) is not { } before)
+        {
+            return false;
+        }
+
+        _look = await StandbySnapshot.TakeAsync(_connection, cancellationToken);
+        _before = before;
+        _oneSleep = before.IsAsleep && ProcessSleep.Read(_startup.Pid) is { IsAsleep: true } after && after.Switches == before.Switches;
+        return _look.StartupPid == _startup.Pid;
+    }
+
+    /// <summary>A wait that begins only after the configuration was looked at, or that stands between two records.</summary>
+    private static bool IsWaitOfReplay(string wait) =>
+        wait is BetweenTries or "Activity RecoveryWalStream" or "Timeout RecoveryApplyDelay" or "IPC RecoveryPause"
+        || wait.StartsWith("Lock ", StringComparison.Ordinal)
+        || wait is "BufferPin BufferPin" or "Buffer BufferCleanup"
+        || wait.StartsWith("IPC RecoveryConflict", StringComparison.Ordinal);
+}

@@ -1,0 +1,53 @@
+using System.Globalization;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>A cluster that pg_createcluster has registered on Debian or Ubuntu.</summary>
+/// <param name="ConfigDirectory">/etc/postgresql/VERSION/NAME.</param>
+internal sealed record DebianCluster(string ConfigDirectory)
+{
+    internal const string DropProgram = "/usr/bin/pg_dropcluster";
+    internal const string DivertedDropProgram = DropProgram + ".pgcluster-original";
+    internal const string KeepFileName = "pgcluster.keep";
+
+    internal string Version => Path.GetFileName(Path.GetDirectoryName(ConfigDirectory))!;
+
+    internal string Name => Path.GetFileName(ConfigDirectory);
+
+    internal string ConfigFile => Path.Combine(ConfigDirectory, "postgresql.conf");
+
+    internal string Unit => $"postgresql@{Version}-{Name}.service";
+
+    internal string KeepFile => Path.Combine(ConfigDirectory, KeepFileName);
+
+    /// <summary>True if the setup of the host has kept pg_dropcluster from deleting this cluster.</summary>
+    internal bool IsProtected => File.Exists(KeepFile) && File.Exists(DivertedDropProgram);
+
+    /// <summary>The value in start.conf: auto, manual or disabled. Debian's tools take a missing file for auto.</summary>
+    internal string StartMode => SecretFile.ReadLinesOrNone(Path.Combine(ConfigDirectory, "start.conf"))
+        .Select(line => line.Split('#')[0].Trim()).FirstOrDefault(line => line.Length > 0, "auto");
+
+    /// <summary>The cluster whose data_directory this is; null when there is none. The data directory need not exist.</summary>
+    /// <param name="root">The root of the file system.</param>
+    internal static DebianCluster? Find(string dataDirectory, string root = "/")
+    {
+        var major = PostgresBinaries.ReadMajor(dataDirectory)?.ToString(CultureInfo.InvariantCulture);
+        return Children(Path.Combine(root, "etc/postgresql")).SelectMany(Children).Select(directory => new DebianCluster(directory))
+            .Where(cluster => File.Exists(cluster.ConfigFile) && cluster.Owns(dataDirectory))
+            .OrderBy(cluster => cluster.Version != major).FirstOrDefault();
+    }
+
+    /// <summary>False for an unknown version.</summary>
+    internal bool IsOtherThan(int? major) => major is { } known && Version != known.ToString(CultureInfo.InvariantCulture);
+
+    private static IEnumerable<string> Children(string directory) => !Directory.Exists(directory) ? []
+        : Directory.GetDirectories(directory, "*", new EnumerationOptions()).Order(StringComparer.Ordinal);
+
+    /// <summary>A file that sets no data_directory belongs to the directory that has the cluster's version and name.</summary>
+    private bool Owns(string data) =>
+        SecretFile.ReadLinesOrNone(ConfigFile).Select(ConfLine.Parse).LastOrDefault(line => line?.Name == "data_directory")?.Value
+            is ['/', ..] own && !own.Contains('\0', StringComparison.Ordinal)
+            ? Posix.IsSameFile(own, data) || RealPath.Of(own) == RealPath.Of(data)
+            : new[] { data.TrimEnd('/'), RealPath.Of(data) }.Any(path => path.EndsWith($"/{Version}/{Name}", StringComparison.Ordinal));
+}

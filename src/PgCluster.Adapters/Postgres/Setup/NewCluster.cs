@@ -1,0 +1,123 @@
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// A new server. It is created beside the data directory and renamed when it is complete; where the data directory cannot be renamed,
+/// it is created inside and put in place like a base backup. A mark names the operation: nothing else is ever removed.
+/// </summary>
+internal sealed class NewCluster
+{
+    private const string MarkFile = "operation";
+    private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    private readonly string _dataDirectory;
+    private readonly OsAccount? _owner;
+    private readonly BackupLocation _place;
+    private readonly string _work;
+
+    internal NewCluster(string dataDirectory, OsAccount? owner)
+    {
+        _dataDirectory = RealPath.Of(dataDirectory);
+        _owner = owner;
+        _place = BackupLocation.OfData(dataDirectory);
+        _work = _place.Stays ? _place.Work : _place.Named("pgcluster-new");
+    }
+
+    /// <summary>Where it is until it is put in place.</summary>
+    internal string Made => Path.Combine(_work, "data");
+
+    /// <summary>Whether the data directory is missing or empty.</summary>
+    internal bool HasRoom => _place.Stays && Swap.IsCutShort ? IsHalfPlaced : _place.IsEmpty;
+
+    /// <summary>Runs initdb and gives roles their passwords. Nothing is left when it fails.</summary>
+    internal async Task MakeAsync(
+        NewServerOrder order, string superuser, string statements, RejoinTools tools, CancellationToken cancellationToken)
+    {
+        await tools.EndLeftoversAsync(cancellationToken);
+        RemoveLeftovers();
+        PrivateDirectory.Create(_work, _owner);
+        try
+        {
+            DurableFile.Write(Path.Combine(_work, MarkFile), order.Operation, PrivateFile, _owner);
+            await tools.RunAsync(
+                "initdb",
+                [
+                    "--pgdata=" + Made, "--username=" + superuser, "--encoding=" + order.Encoding, "--locale=" + order.Locale,
+                    "--auth=reject", .. NewClusterDefaults.Initdb
+                ],
+                new Dictionary<string, string?>(), cancellationToken);
+            if (statements.Length > 0)
+            {
+                // Without a server that anybody could reach meanwhile.
+                await tools.RunAsync(
+                    "postgres", ["--single", "-D", Made, "-c", "exit_on_error=on", "-c", "log_min_error_statement=panic", "postgres"],
+                    new Dictionary<string, string?>(), cancellationToken, statements);
+            }
+
+            var conf = Path.Combine(Made, "postgresql.conf");
+            var own =
+                $"\n# Settings that PgCluster needs. They override earlier lines in this file.\n{string.Join('\n', order.Settings)}\n";
+            DurableFile.Write(conf, await File.ReadAllTextAsync(conf, cancellationToken) + own, PrivateFile, _owner);
+            DurableFile.Write(
+                Path.Combine(Made, "pg_hba.conf"),
+                $"# Created by PgCluster for the nodes and poolers. Add a line for each host that applications connect from.\n"
+                    + $"{string.Join('\n', order.Access)}\n",
+                PrivateFile, _owner);
+        }
+        catch
+        {
+            RemoveLeftovers();
+            throw;
+        }
+    }
+
+    /// <summary>True when a complete one lies ready that was made for that operation.</summary>
+    internal bool IsOf(string operation) => File.Exists(Mark) && File.ReadAllText(Mark) == operation;
+
+    /// <summary>
+    /// Puts it in the data directory's place, which has to be free. A directory that is there goes first, and only when it is empty.
+    /// </summary>
+    internal void Place()
+    {
+        if (_place.Stays)
+        {
+            Swap.TakeBack();
+            Swap.AdoptMode();
+            Swap.Run([.. _place.In()]);
+        }
+        else
+        {
+            if (Directory.Exists(_dataDirectory))
+            {
+                Directory.Delete(_dataDirectory);
+            }
+
+            Directory.Move(Made, _dataDirectory);
+            Posix.SyncDirectory(Path.GetDirectoryName(_dataDirectory)!);
+        }
+
+        RemoveLeftovers();
+    }
+
+    /// <summary>Removes what an operation made and did not put in place, whichever it was.</summary>
+    internal void RemoveLeftovers()
+    {
+        if (IsHalfPlaced)
+        {
+            Swap.TakeBack();
+        }
+
+        if (Directory.Exists(_work))
+        {
+            Directory.Delete(_work, recursive: true);
+        }
+    }
+
+    private BackupSwap Swap => new(_place, _owner);
+
+    private bool IsHalfPlaced => _place.Stays && File.Exists(Mark) && Swap.IsCutShort;
+
+    private string Mark => Path.Combine(_work, MarkFile);
+}

@@ -1,0 +1,25 @@
+using PgCluster.Agent.Services;
+using PgCluster.Engine.Features.Backups;
+
+namespace PgCluster.Agent.Backups;
+
+/// <summary>The metrics of the newest backups that can be restored.</summary>
+internal static class BackupGauges
+{
+    public static void AddBackups(this PrometheusText text, BackupStatus? status, DateTimeOffset now)
+    {
+        List<(string Type, ClusterBackup? Backup)> backups = [("any", status?.Newest), ("full", status?.NewestFull)];
+        backups.ForEach(one => text.Gauge("pgcluster_backup_age_seconds",
+            "Time since the end of the newest restorable backup of type any or full; NaN if there is none.",
+            (now - one.Backup?.FinishedAt)?.TotalSeconds ?? double.NaN, "," + PrometheusText.Label("type", one.Type)));
+        backups.ForEach(one => text.Gauge("pgcluster_backup_duration_seconds",
+            "Duration of the newest restorable backup of type any or full; NaN if there is none.",
+            (one.Backup?.FinishedAt - one.Backup?.StartedAt)?.TotalSeconds ?? double.NaN, "," + PrometheusText.Label("type", one.Type)));
+        backups.ForEach(one => text.Gauge("pgcluster_backup_database_bytes",
+            "Size of the restored files of the newest restorable backup of type any or full; NaN if there is none.",
+            one.Backup?.DatabaseBytes ?? double.NaN, "," + PrometheusText.Label("type", one.Type)));
+        backups.ForEach(one => text.Gauge("pgcluster_backup_stored_bytes",
+            "Space in the repository used by the newest restorable backup of type any or full; NaN if there is none.",
+            one.Backup?.StoredBytes ?? double.NaN, "," + PrometheusText.Label("type", one.Type)));
+    }
+}

@@ -1,0 +1,53 @@
+using System.CommandLine;
+using PgCluster.Agent.Commands;
+
+namespace PgCluster.Agent.Backups;
+
+/// <summary><c>pgcluster lost-writes</c>.</summary>
+internal static class LostWritesCommand
+{
+    public static Command Create()
+    {
+        var node = new Option<string?>("--node")
+        {
+            Description = "The node that discarded the commits. Default: the former primary of the last automatic or forced failover.",
+        };
+        var id = new Option<string?>("--id") { Description = "The id of a failover or a restore in the history." };
+        var sql = new Option<bool>("--sql") { Description = "Print a psql script that repeats the changes." };
+        var command = new Command("lost-writes", "Lists the rows that were changed by the commits that a failover gave up.")
+        {
+            node, id, sql,
+        };
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            if (parsed.GetValue(sql) && parsed.GetValue(ConfigurationOptions.Json))
+            {
+                throw new PgClusterException(Reason.InvalidArgument, "--sql and --json cannot be used together")
+                {
+                    Remedy = "remove one of them; the JSON has the statement of each change",
+                };
+            }
+
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            var writes = await cluster.Backups.FindLostWritesAsync(
+                parsed.GetValue(node), BackupCommand.Progress, cancellationToken, parsed.GetValue(id));
+            if (parsed.GetValue(sql))
+            {
+                Console.Out.Write(LostWrite.ToScript(writes));
+            }
+            else
+            {
+                Output.Rows(parsed, writes, OutputJson.Indented.LostWrites, ["Database", "Table", "Kind", "Key"], CellsOf);
+            }
+
+            return ExitCodes.Done;
+        });
+        return command;
+    }
+
+    private static string[] CellsOf(LostWrite write) =>
+    [
+        write.Database, write.Table ?? "", write.Kind.ToString(),
+        write.Detail ?? string.Join(", ", write.Key.Select(column => $"{column.Key}={column.Value}")),
+    ];
+}

@@ -1,0 +1,79 @@
+using System.CommandLine;
+using Microsoft.Extensions.Logging;
+using PgCluster.Adapters;
+using PgCluster.Agent.Daemons;
+using PgCluster.Agent.Hosting;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Agent.Commands;
+
+/// <summary>
+/// What the commands that run until they are told to end have in common: they need Linux, and another process can be started to see whether
+/// it could follow them.
+/// </summary>
+internal static partial class DaemonCommand
+{
+    // Hidden: a daemon gives it to the one it starts.
+    private static readonly Option<bool> Rehearses = new(
+        SuccessorLauncher.RehearsalOption) { Description = "Test the handoff from the running daemon, then exit.", Hidden = true };
+
+    /// <summary>Makes one of them.</summary>
+    /// <param name="command">Its name, help and options.</param>
+    /// <param name="run">Runs it; told whether it only rehearses.</param>
+    public static Command Create(Command command, Func<ParseResult, LoadedConfig, bool, CancellationToken, Task<int>> run)
+    {
+        command.Options.Add(Rehearses);
+        command.SetAction((parsed, cancellationToken) => RunInUnitAsync(command.Name, async () =>
+        {
+            ServiceManager.Meet();
+            try
+            {
+                var loaded = ConfigurationOptions.Load(parsed);
+                Warn(loaded.Config);
+                return await run(parsed, loaded, parsed.GetValue(Rehearses), cancellationToken);
+            }
+            catch (RehearsedException)
+            {
+                return ExitCodes.Done;
+            }
+        }));
+        return command;
+    }
+
+    /// <summary>Runs a command that systemd may have started. In the journal, the error that ends it has the priority err.</summary>
+    public static async Task<int> RunInUnitAsync(string name, Func<Task<int>> run)
+    {
+        try
+        {
+            return await LinuxOnly.RunAsync(name, run);
+        }
+        catch (PgClusterException e) when (Journal.IsStandardError)
+        {
+            Console.Error.Write(Journal.Lines(LogLevel.Error, $"pgcluster: {e.Reason}: {e.Message}"));
+            return ExitCodes.Of(e.Reason);
+        }
+    }
+
+    public static bool Is(Command command) => command.Options.Contains(Rehearses);
+
+    private static void Warn(ClusterConfig config)
+    {
+        var warnings = AccessCheckup.Run(config, SecretFile.FindOpen(config)).Where(check => check.Status != CheckStatus.Passed).ToList();
+        if (OsAccount.IsRoot)
+        {
+            warnings.Add(new(
+                "Root", CheckStatus.Warning, "this daemon runs as root, so an attacker who compromises it gains root privileges",
+                "run it as the operating system user of PostgreSQL or PgBouncer, as the systemd units do"));
+        }
+
+        if (warnings.Count > 0)
+        {
+            using var logs = Daemon.CreateLogs();
+            var log = logs.CreateLogger(typeof(DaemonCommand));
+            warnings.ForEach(check => LogOpen(log, check.Name, check.Evidence, check.Remedy));
+        }
+    }
+
+    [LoggerMessage(5030, LogLevel.Warning, "{Check}: {Evidence}; {Remedy}")]
+    private static partial void LogOpen(ILogger logger, string check, string evidence, string? remedy);
+}

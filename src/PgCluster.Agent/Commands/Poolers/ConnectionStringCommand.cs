@@ -1,0 +1,46 @@
+using System.CommandLine;
+using PgCluster.Engine.Poolers;
+
+namespace PgCluster.Agent.Commands;
+
+/// <summary><c>pgcluster poolers connection-string</c>.</summary>
+internal static class ConnectionStringCommand
+{
+    public static Command Create()
+    {
+        var driver = new Option<ClientDriver>("--driver") { Description = "The driver whose syntax to use. Default: Libpq." };
+        var database = new Option<string?>("--database") { Description = "The database name. Default: postgres.database." };
+        var user = new Option<string?>("--user") { Description = "The application's SQL role. Default: omitted from the string." };
+        var caFile = new Option<string?>("--ca-file") { Description = "The path of the CA certificate on the application's host." };
+        var readOnly =
+            new Option<bool>("--read-only") { Description = "Use the poolers' read-only entry, which follows a healthy standby." };
+        var poolers = new Option<string[]>("--pooler") { Description = "A pooler to list. Can be repeated. Default: all poolers." };
+        var command = new Command("connection-string", "Prints a connection string for applications, with timeouts that suit a failover.")
+        {
+            driver, database, user, caFile, readOnly, poolers,
+        };
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            var (text, warnings) = await cluster.GetConnectionStringAsync(
+                parsed.GetValue(driver), Given(database), Given(user), Given(caFile), parsed.GetValue(readOnly),
+                parsed.GetValue(poolers) ?? [], cancellationToken);
+            if (parsed.GetValue(ConfigurationOptions.Json))
+            {
+                Output.Json(new ConnectionAdvice(text, warnings), OutputJson.Indented.ConnectionAdvice);
+                return ExitCodes.Done;
+            }
+
+            foreach (var warning in warnings)
+            {
+                Console.Error.WriteLine($"warning: {warning}");
+            }
+
+            Console.Out.WriteLine(text);
+            return ExitCodes.Done;
+
+            string? Given(Option<string?> option) => parsed.GetValue(option) is { Length: > 0 } value ? value : null;
+        });
+        return command;
+    }
+}

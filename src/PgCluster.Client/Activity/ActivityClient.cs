@@ -1,0 +1,27 @@
+using PgCluster.Engine.Features.Activity;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Client;
+
+/// <summary>Lists the sessions on a cluster's servers.</summary>
+internal sealed class ActivityClient(ClusterConnection connection, ClusterSites sites)
+{
+    /// <summary>Blockers come first, and then the oldest transactions. A server that is stopped has no sessions.</summary>
+    public async Task<(IReadOnlyList<ServerActivity> Sessions, IEnumerable<PgClusterException> Errors, IEnumerable<string> Warnings)>
+        ListAsync(IReadOnlyCollection<string> names, CancellationToken cancellationToken)
+    {
+        var (nodes, poolers) = (connection.GetNodesAsync(cancellationToken), connection.GetPoolersAsync(cancellationToken));
+        var stopped = (await nodes).Where(n => n.State is NodeState.Stopped or NodeState.Crashed).Select(n => n.Name);
+        var survey = await ActivitySurvey.ReadAsync(sites.Last.Scope, names.Except(stopped), await poolers, cancellationToken);
+        return (survey.Sessions, survey.NodeErrors,
+        [
+            .. names.Intersect(stopped).Select(node => $"PostgreSQL on {node} is not running, so it has no sessions"),
+            .. survey.PoolerErrors.Select(error => $"a client address may be that of a pooler: {error.Message}"),
+        ]);
+    }
+
+    /// <inheritdoc cref="ClientWaitCheckup"/>
+    public Task<IReadOnlyList<PreflightCheck>> CheckAsync(
+        IEnumerable<ClusterNode> nodes, IReadOnlyList<PoolerInfo> poolers, CancellationToken cancellationToken) =>
+        ClientWaitCheckup.RunAsync(sites.Last.Scope, nodes, poolers, cancellationToken);
+}

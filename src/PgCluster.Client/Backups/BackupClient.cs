@@ -1,0 +1,83 @@
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Client;
+
+/// <summary>A cluster's backups, their tests, and the search for lost writes.</summary>
+internal sealed class BackupClient(ClusterConnection connection, ClusterSites sites)
+{
+    public const string Subject = "managing backups";
+
+    public async Task<(IReadOnlyList<ClusterBackup> Backups, IReadOnlyList<RestorableRange> Ranges, IReadOnlyList<string> Gaps)>
+        ListAsync(CancellationToken cancellationToken)
+    {
+        var survey = SystemChoice.Listing(await (await BackupsAsync(cancellationToken)).SurveyAsync(cancellationToken));
+        return (survey.Backups, survey.Ranges, survey.Gaps);
+    }
+
+    /// <inheritdoc cref="ClusterBackups.BackUpAsync"/>
+    public async Task<ClusterBackup> BackUpAsync(
+        BackupType type, IProgress<string>? progress, CancellationToken cancellationToken, bool takesOver = false) =>
+        await (await BackupsAsync(cancellationToken)).BackUpAsync(type, progress, cancellationToken, takesOver);
+
+    /// <inheritdoc cref="ClusterBackups.ReadManifestAsync"/>
+    internal async Task<ClusterManifest?> ReadManifestAsync(CancellationToken cancellationToken) =>
+        await (await BackupsAsync(cancellationToken)).ReadManifestAsync(cancellationToken);
+
+    /// <inheritdoc cref="ClusterBackups.TestAsync"/>
+    public async Task<BackupTestResult> TestAsync(
+        string? node, string? label, Func<RestoredServer, Task<string?>>? check, IProgress<string>? progress,
+        CancellationToken cancellationToken) =>
+        await (await BackupsAsync(cancellationToken)).TestAsync(node, label, check, progress, cancellationToken);
+
+    /// <inheritdoc cref="ClusterBackups.FindLostWritesAsync"/>
+    /// <param name="node">Null for the former primary of the history entry.</param>
+    /// <param name="id">The history entry of a failover or a restore; null for the node's last loss, or the last failover.</param>
+    public async Task<IReadOnlyList<LostWrite>> FindLostWritesAsync(
+        string? node, IProgress<string>? progress, CancellationToken cancellationToken, string? id = null)
+    {
+        var backups = await BackupsAsync(cancellationToken);
+        if (node is not null && id is null)
+        {
+            return await backups.FindLostWritesAsync(node, null, progress, cancellationToken);
+        }
+
+        var history = await connection.GetHistoryAsync(cancellationToken);
+        var entry = history.FirstOrDefault(report => id is null ? MayHaveLostWrites(report) : report.Id == id && HasForked(report))
+            ?? throw new PgClusterException(
+                Reason.InvalidArgument, $"the history has no automatic or forced failover{(id is null ? "" : $" or restore with id {id}")}")
+            {
+                Remedy = "choose an entry of Get-PgClusterHistory, or specify only the node that discarded the commits",
+            };
+        node ??= entry.Kind == OperationKinds.Restore ? entry.Node! : entry.OldPrimary!;
+        return await backups.FindLostWritesAsync(node, entry.Timeline > 0 ? entry.Timeline : null, progress, cancellationToken);
+
+        static bool HasForked(OperationReport report) => report.Timeline > 0
+            && (MayHaveLostWrites(report) || report is { Kind: OperationKinds.Restore, Outcome: not OperationOutcome.RolledBack });
+
+        static bool MayHaveLostWrites(OperationReport report) =>
+            report is { Kind: OperationKinds.Takeover } or { Kind: OperationKinds.Failover, Forced: true }
+            && report is { OldPrimary: not null, NewPrimary: not null } && report.OldPrimary != report.NewPrimary;
+    }
+
+    /// <inheritdoc cref="ClusterBackups.CompleteRestoreAsync"/>
+    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> CompleteRestoreAsync(
+        CancellationToken cancellationToken) =>
+        await (await BackupsAsync(cancellationToken)).CompleteRestoreAsync(cancellationToken);
+
+    /// <inheritdoc cref="ClusterBackups.RemoveSideServersAsync"/>
+    public async Task<(IReadOnlyList<string> Removed, IReadOnlyList<string> Skipped)> RemoveSideServersAsync(
+        CancellationToken cancellationToken) =>
+        await (await BackupsAsync(cancellationToken)).RemoveSideServersAsync(cancellationToken);
+
+    /// <inheritdoc cref="ClusterBackups.RemoveAsync"/>
+    public async Task<BackupRemoval?> RemoveAsync(
+        string label, Func<BackupRemoval, Task<bool>> confirm, CancellationToken cancellationToken) =>
+        await (await BackupsAsync(cancellationToken)).RemoveAsync(label, confirm, cancellationToken);
+
+    private async Task<ClusterBackups> BackupsAsync(CancellationToken cancellationToken)
+    {
+        connection.Require(ManagerCapability.ServerControl, Subject);
+        return new((await sites.NowAsync(cancellationToken)).Scope);
+    }
+}

@@ -1,0 +1,48 @@
+using System.Globalization;
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Client;
+
+/// <summary>A restore that has not started, with the texts that cmdlets and commands share.</summary>
+internal sealed class PlannedRestore(RestoreOperation operation) : IOperation<RestorePlan>
+{
+    public OperationPlan Plan => operation.Plan;
+
+    public RestorePlan Details => operation.Details;
+
+    /// <inheritdoc cref="RestoreOperation.Server"/>
+    public RestoredServer? Server => operation.Server;
+
+    private string Reached => Server?.ReachedAt is { } at ? RestorableRanges.Text(at) : Details.Target;
+
+    public string Change => operation.HasReplaced ? $"Finish the restore of cluster '{Plan.Cluster}' to {Details.Target}" : NewRestore;
+
+    private string NewRestore =>
+        $"Restore {(Plan.To is null ? $"a side server of cluster '{Plan.Cluster}'" : $"cluster '{Plan.Cluster}'")} to {Details.Target}, "
+        + $"from backup {Details.Label} on {Details.Node}. This discards {Details.Discards}{operation.Effect}. "
+        + (Details.ExpectedSeconds is { } seconds
+            ? string.Create(CultureInfo.InvariantCulture,
+                $"The recovery takes about {DurationText.Format(TimeSpan.FromSeconds(Math.Ceiling(seconds)))}")
+            : "The duration is unknown, because no test restore has been run");
+
+    /// <inheritdoc cref="RestoreOperation.Review"/>
+    public void ReviewWith(Action<string> warn, Func<string, Task<bool>> ask) => operation.Review = (warnings, question) =>
+    {
+        warnings.Select(check => check.InOneLine()).ToList().ForEach(warn);
+        return question is null ? Task.FromResult(true) : ask(question);
+    };
+
+    public Task<OperationReport> RunAsync(IOperationObserver? observer, CancellationToken cancellationToken) =>
+        operation.RunAsync(observer, cancellationToken);
+
+    public string Summarize(OperationReport report) => report.Outcome switch
+    {
+        OperationOutcome.Succeeded when Plan.To is null => string.Create(
+            CultureInfo.InvariantCulture, $"A read-only server at {Server!.Host}:{Server.Port} has the data as of {Reached}."),
+        OperationOutcome.Succeeded =>
+            $"Cluster '{Plan.Cluster}' was restored to {Reached}. Verify the data, and then run Complete-PgClusterRestore.",
+        OperationOutcome.RolledBack => $"The restore failed, and cluster '{Plan.Cluster}' was not replaced: {report.Error}.",
+        _ => $"The restore of cluster '{Plan.Cluster}' did not complete: {report.Error}.",
+    };
+}

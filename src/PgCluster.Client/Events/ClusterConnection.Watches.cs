@@ -1,0 +1,63 @@
+using System.Runtime.CompilerServices;
+using PgCluster.Engine.Features.Events;
+
+namespace PgCluster.Client;
+
+// What has happened to the cluster, and what happens from now on.
+internal sealed partial class ClusterConnection
+{
+    /// <summary>The history, newest first.</summary>
+    public async Task<IReadOnlyList<OperationReport>> GetHistoryAsync(CancellationToken cancellationToken)
+    {
+        OperationReport[] own =
+        [
+            .. (await _store.ListAsync(StoreKeys.History, cancellationToken)).Entries
+                .OrderByDescending(e => e.Key, StringComparer.Ordinal).Select(e => OperationHistory.FromJson(e.Value))
+                .OfType<OperationReport>(),
+        ];
+        return _sites.Last.Agentless is null || (await _sites.NowAsync(cancellationToken)).Agentless is not { } manager ? own :
+        [
+            .. (await manager.ReadHistoryAsync(cancellationToken))
+                .ExceptBy(own.Where(r => r.Kind == OperationKinds.Failover).Select(r => r.Timeline), r => r.Timeline)
+                .Concat(own).OrderByDescending(r => r.StartedAt),
+        ];
+    }
+
+    /// <summary>
+    /// The published primary, and then each change of it, until cancelled. The servers are also probed directly, to report split brains.
+    /// </summary>
+    /// <param name="warn">Called once for each source that cannot be reached; may be null.</param>
+    public IAsyncEnumerable<PrimaryChange> WatchPrimaryAsync(Action<string>? warn, CancellationToken cancellationToken) => TrackedAsync(
+        site => new PrimaryWatch(_store, site.Servers, _file, site.Config, _time).ReadAsync(warn ?? Ignore, cancellationToken),
+        warn ?? Ignore, cancellationToken);
+
+    /// <summary>The current state of the cluster, and then every event, until cancelled. Missed events are reported as a gap.</summary>
+    public IAsyncEnumerable<ClusterEvent> WatchAsync(CancellationToken cancellationToken) => _sites.Last.Agentless is null
+        ? new ClusterWatch(_store, _file, _time).ReadAsync(cancellationToken)
+        : TrackedAsync(
+            _ => new ClusterWatch(_store, _file, _time) { HasObservers = false }.ReadAsync(cancellationToken), Ignore, cancellationToken);
+
+    private static void Ignore(string warning)
+    {
+    }
+
+    private async IAsyncEnumerable<T> TrackedAsync<T>(
+        Func<ClusterSite, IAsyncEnumerable<T>> watch, Action<string> warn, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var tracking = _sites.TrackAsync(warn, stop.Token);
+        try
+        {
+            await foreach (var change in watch(site))
+            {
+                yield return change;
+            }
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await tracking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+}

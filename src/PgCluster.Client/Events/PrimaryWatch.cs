@@ -1,0 +1,175 @@
+using System.Runtime.CompilerServices;
+using System.Threading.Channels;
+using PgCluster.Engine.Health;
+
+namespace PgCluster.Client;
+
+/// <summary>
+/// The published primary from etcd and the split brains from the servers themselves, as one stream. Neither waits for the other: the
+/// servers are asked also while etcd is away.
+/// </summary>
+/// <param name="probe">The way to the servers.</param>
+/// <param name="file">The cluster as its file has it; the members in the store are laid over it.</param>
+/// <param name="known">The cluster as it was known last, for as long as the store is silent.</param>
+internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, ClusterConfig file, ClusterConfig known, TimeProvider time)
+{
+    // Who reads slowly keeps etcd and the looks waiting, not this process's memory filling.
+    private const int Capacity = 64;
+
+    private readonly Channel<bool> _membersChanged = Channel.CreateBounded<bool>(1);
+    private volatile ClusterConfig _now = known;
+    private PrimaryChange? _last;
+
+    /// <summary>The published primary now, then everything that happens, until cancelled.</summary>
+    /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here.</param>
+    public async IAsyncEnumerable<PrimaryChange> ReadAsync(
+        Action<string> warn, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        var merged = Channel.CreateBounded<PrimaryChange>(new BoundedChannelOptions(Capacity) { SingleReader = true });
+        var changes = Loops.MergeAsync(
+            merged, stop => [TrackPrimaryAsync(merged, warn, stop), TrackMembersAsync(stop), TrackServersAsync(merged, warn, stop)],
+            cancellationToken);
+        await foreach (var change in changes)
+        {
+            yield return change;
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    private Task TrackPrimaryAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
+    {
+        var warned = false;
+        return new KeyLoop(store, file.Etcd.PrimaryKey, isPrefix: false, file.Agent.KeyRetryInterval, time, Failed)
+            .RunAsync(seen => WriteAsync(output, seen, cancellationToken), cancellationToken);
+
+        void Failed(PgClusterException e)
+        {
+            if (e.Reason is not (Reason.StoreUnavailable or Reason.NoQuorum))
+            {
+                throw e;
+            }
+
+            if (!warned)
+            {
+                warned = true;
+                warn($"Could not read the primary from etcd; retrying, and probing the servers directly in the meantime: {e.Message}");
+            }
+        }
+    }
+
+    /// <summary>
+    /// Keeps the nodes at hand: etcd is most likely to falter just when the primary changes. Its errors are told with the primary's.
+    /// </summary>
+    private Task TrackMembersAsync(CancellationToken cancellationToken) =>
+        new KeyLoop(store, StoreKeys.Members, isPrefix: true, file.Agent.KeyRetryInterval, time, _ => { }).RunAsync(
+            async _ =>
+            {
+                _now = MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken));
+                _membersChanged.Writer.TryWrite(true);
+            },
+            cancellationToken);
+
+    /// <summary>The split brains: whenever the cluster has other nodes, these are looked at.</summary>
+    private async Task TrackServersAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
+    {
+        var servers = new WriterWatch(probe, time);
+        while (true)
+        {
+            var now = _now;
+            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            var looking = servers.RunAsync(now, c => ReportAsync(output, c, cancellationToken), warn, stop.Token);
+            var first = await Task.WhenAny(looking, WaitForChangeAsync(now, stop.Token));
+            await stop.CancelAsync();
+            await looking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await first;
+        }
+    }
+
+    private async Task WaitForChangeAsync(ClusterConfig before, CancellationToken cancellationToken)
+    {
+        while (_now.Equals(before))
+        {
+            await _membersChanged.Reader.ReadAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>
+    /// The node at an address. etcd is asked only about an address that no known node has: news of the primary may overtake that of its
+    /// node.
+    /// </summary>
+    private async Task<string?> NameOfAsync(PrimaryAddress address, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return In(_now) ?? In(MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken)));
+        }
+        catch (PgClusterException)
+        {
+            return null;
+        }
+
+        string? In(ClusterConfig config) => config.Nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)?.Name;
+    }
+
+    private async Task WriteAsync(ChannelWriter<PrimaryChange> output, StoreEvent seen, CancellationToken cancellationToken)
+    {
+        var address = PrimaryAddress.TryParse(seen.After?.Value, out var parsed) ? parsed : null;
+        var (kind, revision) = seen switch
+        {
+            StoreEvent.Put => (PrimaryChangeKind.Changed, seen.Revision),
+            StoreEvent.Delete => (PrimaryChangeKind.Removed, seen.Revision),
+            _ when _last is null => (PrimaryChangeKind.Current, seen.After?.ModRevision ?? seen.Revision),
+            _ => (PrimaryChangeKind.Gap, seen.Revision),
+        };
+        var change = new PrimaryChange
+        {
+            Cluster = file.Name,
+            Kind = kind,
+            Primary = address is null ? null : await NameOfAsync(address, cancellationToken),
+            Host = address?.Host,
+            Port = address?.Port ?? 0,
+            Previous = _last?.Primary,
+            Revision = revision,
+            ObservedAt = time.GetUtcNow(),
+        };
+        Volatile.Write(ref _last, change);
+        await output.WriteAsync(change, cancellationToken);
+    }
+
+    private async Task ReportAsync(ChannelWriter<PrimaryChange> output, SplitBrainChange change, CancellationToken cancellationToken)
+    {
+        var (leader, word) = await ReadLeaderAsync(cancellationToken);
+        var last = Volatile.Read(ref _last);
+        await output.WriteAsync(
+            new PrimaryChange
+            {
+                Cluster = file.Name,
+                Kind = change.Over ? PrimaryChangeKind.SplitBrainEnded : PrimaryChangeKind.SplitBrain,
+                Primary = last?.Primary,
+                Host = last?.Host,
+                Port = last?.Port ?? 0,
+                Previous = last?.Previous,
+                Writers = [.. change.Writers.Select(w => new WritingNode(w.Node, w.Timeline, w.Lsn?.ToString() ?? ""))],
+                Leader = leader,
+                Evidence = $"{change.Evidence}; {word}",
+                Revision = last?.Revision ?? 0,
+                ObservedAt = time.GetUtcNow(),
+            },
+            cancellationToken);
+    }
+
+    private async Task<(string? Leader, string Word)> ReadLeaderAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var leader = (await store.GetLeaderAsync(cancellationToken))?.Node;
+            return (leader, leader is null ? "there is no leader" : $"{leader} is the leader");
+        }
+        catch (PgClusterException e)
+        {
+            // A split brain must be reported even when etcd is unavailable.
+            return (null, $"could not read the leader from etcd: {e.Message}");
+        }
+    }
+}

@@ -1,0 +1,253 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Client;
+
+/// <summary>
+/// Work on nodes, one at a time: out of service, drain, work, wait, back into service. It holds the cluster's lock only while it drains a
+/// node, so the work may be an operation itself.
+/// </summary>
+/// <param name="names">The nodes, spelled as the cluster has them.</param>
+internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<string> names, TimeProvider time)
+{
+    private readonly HashSet<string> _left = [.. names];
+
+    /// <summary>How each node is taken out of service; its name is filled in.</summary>
+    public required NodeSuspensionRequest Suspension { get; init; }
+
+    /// <summary>The limit of each wait: 1 second to 7 days.</summary>
+    public required TimeSpan Timeout { get; init; }
+
+    /// <summary>
+    /// A node is only back once its agent is a new process. A host that was told to reboot looks healthy for some more seconds.
+    /// </summary>
+    public bool WaitsForRestart { get; init; }
+
+    /// <summary>Test writers on the clients' route; 0 for none.</summary>
+    public int Writers { get; init; }
+
+    /// <summary>Takes what a person has to know, also after the round was cancelled.</summary>
+    public required Action<string> Warn { get; init; }
+
+    /// <summary>Takes what is being done or waited for.</summary>
+    public required Action<string> Progress { get; init; }
+
+    /// <summary>What the round would do, as a sentence and as steps. Changes nothing.</summary>
+    /// <exception cref="PgClusterException">One of the nodes cannot be taken out of service.</exception>
+    public async Task<(string Change, IReadOnlyList<PlanStep> Steps)> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (Timeout < TimeSpan.FromSeconds(1) || Timeout > ReadinessWait.Longest)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"the timeout must be between 1 second and 7 days, not {Timeout:c}");
+        }
+
+        var nodes = await LeftAsync(cancellationToken);
+        List<PlanStep> steps = [];
+        foreach (var name in nodes.Select(n => n.Name))
+        {
+            var plan = (await cluster.PrepareDrainAsync(Suspension with { Node = name }, cancellationToken)).Plan;
+            if (plan.Refusal is { } refusal)
+            {
+                throw refusal;
+            }
+
+            foreach (var check in plan.Checks.Where(c => c.Status == CheckStatus.Warning))
+            {
+                Warn(check.InOneLine());
+            }
+
+            steps.AddRange(
+            [
+                .. plan.Steps,
+                new(0, "work", "run the maintenance task, without a time limit", name, 0, ""),
+                new(
+                    0, "wait", $"wait until {name} {(WaitsForRestart ? "has restarted and " : "")}is replicating again", name,
+                    Timeout.TotalSeconds, ""),
+                new(0, "resume", $"put {name} back into service, and wait until it is ready", name, Timeout.TotalSeconds, ""),
+            ]);
+        }
+
+        var moves = nodes is [.., { Role: NodeRole.Primary } primary] ? $", with a planned failover from {primary.Name}" : "";
+        return (
+            $"Maintain {string.Join(", then ", nodes.Select(n => n.Name))} of cluster '{cluster.Name}', one node out of service at a time"
+            + $"{moves}: {Suspension.Why}",
+            [.. steps.Select((step, i) => step with { Number = i + 1 })]);
+    }
+
+    /// <summary>Runs the round.</summary>
+    /// <param name="work">The work on one node; fails by a <see cref="PgClusterException"/>.</param>
+    /// <param name="report">Takes the result of each node that was begun.</param>
+    /// <param name="cancellationToken">Ends the round; a node that is out of service stays so.</param>
+    /// <exception cref="PgClusterException">A node failed; those after it were not touched.</exception>
+    public async Task RunAsync(
+        Func<ClusterNode, Task<IReadOnlyList<object>>> work, Func<NodeMaintenance, Task> report, CancellationToken cancellationToken)
+    {
+        // The order is made anew each time: roles change as nodes leave and return.
+        while (_left.Count > 0 && await LeftAsync(cancellationToken) is [var node, ..])
+        {
+            _left.Remove(node.Name);
+            var meter = Writers > 0
+                ? await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = Writers }, cancellationToken)
+                : null;
+            try
+            {
+                var began = time.GetTimestamp();
+                var (result, failure) = await MaintainAsync(node, work, cancellationToken);
+                result = result with { DurationSeconds = time.GetElapsedTime(began).TotalSeconds };
+                try
+                {
+                    result = result with { Clients = meter is null ? null : await meter.StopAsync(cancellationToken) };
+                }
+                catch (PgClusterException e)
+                {
+                    failure ??= e;
+                }
+
+                await report(result);
+                if (failure is not null)
+                {
+                    throw failure;
+                }
+            }
+            finally
+            {
+                if (meter is not null)
+                {
+                    await meter.DisposeAsync();
+                }
+
+                if (meter?.LeftBehind is { } table)
+                {
+                    Warn($"Could not drop the table {table} that the write gap measurement created.");
+                }
+            }
+        }
+    }
+
+    private async Task<(NodeMaintenance Result, PgClusterException? Failure)> MaintainAsync(
+        ClusterNode node, Func<ClusterNode, Task<IReadOnlyList<object>>> work, CancellationToken cancellationToken)
+    {
+        var name = node.Name;
+        var result = new NodeMaintenance { Cluster = cluster.Name, Name = name };
+        var isOut = false;
+        try
+        {
+            var agent = WaitsForRestart
+                ? await cluster.FindProcessAsync(name, cancellationToken)
+                    ?? throw new PgClusterException(Reason.AgentUnreachable, $"could not read the start time of the agent of {name}")
+                : default;
+            var drained = await DrainAsync(name, cancellationToken);
+            result = result with
+            {
+                NewPrimary = drained.NewPrimary == drained.OldPrimary ? null : drained.NewPrimary,
+                PausedSeconds = drained.PausedSeconds ?? 0
+            };
+            isOut = drained.Outcome == OperationOutcome.Succeeded;
+            cancellationToken.ThrowIfCancellationRequested();
+            if (!isOut)
+            {
+                var reason = drained.Outcome == OperationOutcome.NeedsOperator
+                    ? Reason.NeedsOperator
+                    : drained.ErrorReason ?? Reason.RolledBack;
+                throw new PgClusterException(reason, $"could not drain {name}: {drained.Error}")
+                {
+                    Report = drained,
+                    Remedy = drained.Remedy,
+                };
+            }
+
+            Progress($"{name}: running the maintenance task");
+            result = result with { Output = await work(node) };
+            if (WaitsForRestart)
+            {
+                await UntilAsync(
+                    name,
+                    async () => await cluster.FindProcessAsync(name, cancellationToken) is { } now && now != agent
+                        ? null
+                        : new(Reason.NodeNotReady, $"the agent of {name} has not restarted"),
+                    cancellationToken);
+            }
+
+            if (!cluster.Manager.Has(ManagerCapability.StopsSuspendedNodes))
+            {
+                await WaitAsync(NodeCondition.InRole);
+            }
+
+            await cluster.ResumeNodeAsync(name, Suspension.Actor, cancellationToken);
+            isOut = false;
+            await WaitAsync(NodeCondition.Ready);
+            return (result, null);
+        }
+        catch (OperationCanceledException) when (isOut)
+        {
+            Warn($"The maintenance was cancelled. {name} stays out of service until you run {Resume(name)}.");
+            throw;
+        }
+        catch (PgClusterException e)
+        {
+            var untouched = _left.Count > 0 ? $" (not yet maintained: {string.Join(", ", _left.Order(StringComparer.Ordinal))})" : "";
+            var message =
+                $"the maintenance of '{cluster.Name}' stopped at {name}{(isOut ? ", which stays out of service" : "")}: "
+                + $"{e.Message.TrimEnd('.')}{untouched}";
+            var remedy = isOut
+                ? $"repair {name}, run {Resume(name)}, then repeat the maintenance for the remaining nodes"
+                : e.Remedy;
+            return (result with { Error = e.Message },
+                new PgClusterException(e.Reason, message, e.InnerException) { Target = name, Report = e.Report, Remedy = remedy });
+        }
+
+        Task WaitAsync(NodeCondition condition) =>
+            cluster.WaitForNodesAsync([name], condition, Timeout, nodes => Progress(nodes[0].ToString()), cancellationToken);
+    }
+
+    private static string Resume(string node) => $"Resume-PgClusterNode {node} (or pgcluster nodes resume {node})";
+
+    private async Task<OperationReport> DrainAsync(string name, CancellationToken cancellationToken)
+    {
+        var request = Suspension with { Node = name };
+        IOperation<NodeSuspension?> operation = null!;
+
+        // The node before this one may still be catching up, or becoming synchronous again.
+        await UntilAsync(
+            name, async () => (operation = await cluster.PrepareDrainAsync(request, cancellationToken)).Plan.Refusal, cancellationToken);
+        Progress($"{name}: draining");
+        var report = await operation.RunAsync(null, cancellationToken);
+        foreach (var session in operation.Details?.Sessions ?? [])
+        {
+            Warn($"A session is still open on '{name}': pid {session.Pid}, user {session.User}, database {session.Database} "
+                + $"({session.Application}).");
+        }
+
+        return report;
+    }
+
+    /// <summary>The nodes that are still to do: asynchronous standbys, synchronous ones, the primary.</summary>
+    private async Task<ClusterNode[]> LeftAsync(CancellationToken cancellationToken)
+    {
+        var nodes = (await cluster.GetNodesAsync(cancellationToken)).Where(n => _left.Contains(n.Name)).ToList();
+        return nodes.Find(n => n.Suspended is not null) is { } suspended
+            ? throw new PgClusterException(
+                Reason.PreflightFailed,
+                $"{suspended.Name} is out of service, and the maintenance would put it back into service; it was {suspended.Suspended}")
+            {
+                Target = suspended.Name,
+                Remedy = $"omit {suspended.Name}, or first run {Resume(suspended.Name)}",
+            }
+            : [.. nodes.OrderBy(n => (n.Role == NodeRole.Primary, n.SyncState is SyncState.Sync or SyncState.Quorum))];
+    }
+
+    private async Task UntilAsync(string name, Func<Task<PgClusterException?>> obstacle, CancellationToken cancellationToken)
+    {
+        var began = time.GetTimestamp();
+        while (await obstacle() is { } found)
+        {
+            if (time.GetElapsedTime(began) >= Timeout)
+            {
+                throw new PgClusterException(
+                    found.Reason, $"timed out after {DurationText.Format(Timeout)}: {found.Message}") { Remedy = found.Remedy };
+            }
+
+            Progress($"{name}: {found.Message}");
+            await Task.Delay(TimeSpan.FromSeconds(1), time, cancellationToken);
+        }
+    }
+}

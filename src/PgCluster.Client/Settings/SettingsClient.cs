@@ -1,0 +1,121 @@
+using System.Globalization;
+using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Client;
+
+/// <summary>The PostgreSQL settings and pg_hba.conf rules of the whole cluster.</summary>
+internal sealed class SettingsClient(ClusterConnection connection, ClusterSites sites, IClusterStore store)
+{
+    public async Task<IOperation<IReadOnlyList<SettingChange>>> PrepareAsync(SettingsRequest request, CancellationToken cancellationToken)
+    {
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        if (await OfflineResetOperation.AppliesAsync(cluster, request, cancellationToken))
+        {
+            var reset = new OfflineResetOperation(cluster, request);
+            await reset.PlanAsync(cancellationToken);
+            return reset;
+        }
+
+        var change = new SettingsOperation(cluster, request);
+        await change.PlanAsync(cancellationToken);
+        return change.HasOldPrimary
+            ? change
+            : new SettingsChange(DelegatedOperation.Of(change, order => order with { Settings = request }), change.Details);
+    }
+
+    /// <summary>Every setting of the nodes that respond, and a warning for each other node.</summary>
+    public async Task<(IReadOnlyList<ClusterSetting> Settings, IReadOnlyList<string> Warnings)> ListAsync(
+        CancellationToken cancellationToken)
+    {
+        var survey = await SettingsSurvey.ReadAsync(await SettingsScopeAsync(cancellationToken), cancellationToken);
+        return survey.Servers.Count == 0
+            ? throw survey.Unread.Values.First()
+            : ([.. SettingsListing.Settings(survey, connection.Name)],
+                [.. survey.Unread.Select(node => $"{node.Key} is omitted: {node.Value.Message}")]);
+    }
+
+    /// <summary>The managed rules, or those that the first change would import from the primary.</summary>
+    public async Task<IReadOnlyList<ClusterAccessRule>> GetAccessAsync(CancellationToken cancellationToken)
+    {
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        var stored = SettingsRecord.Read(await store.GetAsync(StoreKeys.Settings, cancellationToken))?.Current.Access;
+        return [.. SettingsListing.Rules(stored ?? await ImportAccessAsync(cluster, cancellationToken), cluster.Config)];
+    }
+
+    /// <summary>
+    /// The text of a settings file, with secrets masked. A part that is not managed yet is exported as it would be imported.
+    /// </summary>
+    /// <param name="revision">An earlier revision; null for the current one.</param>
+    public async Task<string> ExportAsync(long? revision, CancellationToken cancellationToken)
+    {
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        var shown = revision is { } number ? await ReadRevisionAsync(number, cancellationToken) : SettingSecrets.Show(await CurrentAsync());
+        return SettingsFile.Of(shown).ToString();
+
+        async Task<SettingsRevision> CurrentAsync()
+        {
+            var survey = await SettingsSurvey.ReadAsync(cluster, cancellationToken);
+            return survey.Record.Current.Settings is null && survey.Unread.Values.FirstOrDefault() is { } error ? throw error : new(0)
+            {
+                Settings = survey.ManagedOrImported,
+                Access = survey.Record.Current.Access ?? await ImportAccessAsync(cluster, cancellationToken),
+            };
+        }
+    }
+
+    /// <summary>The differences between the nodes and the stored settings, and between those and a file.</summary>
+    /// <param name="fileText">The text of a settings file; null for none.</param>
+    public async Task<IReadOnlyList<SettingDifference>> CompareAsync(string? fileText, CancellationToken cancellationToken)
+    {
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        var survey = await SettingsSurvey.ReadAsync(cluster, cancellationToken);
+        if (fileText is null && survey is { Record.Current.Number: 0, StoreIsBehind: false })
+        {
+            throw new PgClusterException(
+                Reason.InvalidArgument, $"cluster {connection.Name} does not manage any settings, so there is nothing to compare")
+            {
+                Remedy = "run Get-PgClusterSetting | Where-Object Differs to compare the nodes with each other",
+            };
+        }
+
+        var leader = (await store.GetLeaderAsync(cancellationToken))?.Node;
+        var reference = survey.Servers.Keys.OrderBy(node => node != leader).FirstOrDefault() ?? throw survey.Unread.Values.First();
+        var file = fileText is null ? null : SettingsProposal.Of(new() { FileText = fileText }, survey, cluster.Config, reference);
+        return [.. file is null ? [] : SettingsDrift.OfFile(file, survey), .. SettingsDrift.OfNodes(survey, cluster.Config)];
+    }
+
+    private async Task<SettingsRevision> ReadRevisionAsync(long number, CancellationToken cancellationToken) =>
+        SettingsHistory.Find(number, (await store.ListAsync(StoreKeys.SettingsHistory, cancellationToken)).Entries)
+        ?? throw new PgClusterException(
+            Reason.InvalidArgument,
+            string.Create(CultureInfo.InvariantCulture, $"cluster {connection.Name} has no revision {number} of its settings"))
+        {
+            Remedy = "check the number with Get-PgClusterHistory; the last 100 accepted revisions are kept",
+        };
+
+    private async Task<AccessRules> ImportAccessAsync(ClusterScope cluster, CancellationToken cancellationToken)
+    {
+        var leader = (await store.GetLeaderAsync(cancellationToken))?.Node
+            ?? throw new PgClusterException(Reason.NoPrimary, "cannot read pg_hba.conf of the primary: the cluster has no leader");
+        var (servers, errors) = await SettingsSurvey.AskAsync(
+            cluster, [leader], NodeInspection.StepTimeout, (agent, ct) => agent.ReadAsync(ct), cancellationToken);
+        return AccessEdit.Import(leader, servers.GetValueOrDefault(leader) ?? throw errors[leader], cluster.Config);
+    }
+
+    private async Task<ClusterScope> SettingsScopeAsync(CancellationToken cancellationToken)
+    {
+        connection.Require(ManagerCapability.ServerControl, "managing settings and pg_hba.conf", ManagerTask.Settings);
+        return (await sites.NowAsync(cancellationToken)).Scope;
+    }
+
+    private sealed record SettingsChange(IOperation Operation, IReadOnlyList<SettingChange> Details)
+        : IOperation<IReadOnlyList<SettingChange>>
+    {
+        public OperationPlan Plan => Operation.Plan;
+
+        public Task<OperationReport> RunAsync(IOperationObserver? observer, CancellationToken cancellationToken) =>
+            Operation.RunAsync(observer, cancellationToken);
+    }
+}

@@ -1,0 +1,104 @@
+using System.Collections.Frozen;
+using System.Net;
+
+namespace PgCluster.Engine.Access;
+
+/// <summary>What somebody with a certificate of the cluster's CA may do. Each may do what those before may.</summary>
+internal enum CallerRole
+{
+    /// <summary>Sees the state of nodes, poolers, daemons and sessions.</summary>
+    Reader,
+
+    /// <summary>The host of a pooler without a node, with <c>tls.limit_proxies</c>: also reads the logins for its pooler.</summary>
+    Proxy,
+
+    /// <summary>A person or script of <c>tls.operators</c>: also changes the cluster, and sees query text.</summary>
+    Operator,
+
+    /// <summary>A host of the cluster: also votes and vouches.</summary>
+    Member,
+}
+
+/// <summary>
+/// Decides by the names in a certificate. Nothing else tells callers apart: not where they call from, and not what they say of themselves.
+/// </summary>
+internal static class CertificateRoles
+{
+    private const string NodeAgent = "pgcluster.v1.NodeAgent/";
+    private const string PoolerKeeper = "pgcluster.v1.PoolerKeeper/";
+    private const string DaemonKeeper = "pgcluster.v1.DaemonKeeper/";
+    private const string ListWal = "pgcluster.v1.BackupAgent/ListWal";
+    private const string ReadWal = "pgcluster.v1.BackupAgent/ReadWal";
+    private const string ReadPackage = "pgcluster.v1.UpgradeAgent/ReadPackage";
+    private const string ReadLogins = "pgcluster.v1.SettingsAgent/ReadLogins";
+    private const string RenewGrant = "pgcluster.v1.LeaseGrantor/RenewGrant";
+    private const string GetRevokedGrant = "pgcluster.v1.LeaseGrantor/GetRevokedGrant";
+
+    private static readonly FrozenSet<string> _forReaders = FrozenSet.Create(
+        StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons",
+        "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
+        "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer",
+        "pgcluster.v1.BackupAgent/SurveyBackups", NodeAgent + "GetActivity", PoolerKeeper + "GetLinkedClients",
+        "pgcluster.v1.Diagnostics/CheckPoolerLogins", NodeAgent + "TryServing");
+
+    private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
+        StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant, ListWal, ReadWal, ReadLogins,
+        ReadPackage);
+
+    // These calls are not for readers, but are not logged: they change nothing, or are made several times a second.
+    private static readonly FrozenSet<string> _looks = FrozenSet.Create(
+        StringComparer.Ordinal, NodeAgent + "GetOpenTransactions", NodeAgent + "GetUnloggedTables", NodeAgent + "GetSessions",
+        NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
+        PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove",
+        "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
+        GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings", "pgcluster.v1.BackupAgent/GetRecovery",
+        "pgcluster.v1.BackupAgent/SurveyRestore", "pgcluster.v1.BackupAgent/RequireVersion", ListWal, ReadWal, ReadLogins,
+        ReadPackage, "pgcluster.v1.UpgradeAgent/SurveyData", "pgcluster.v1.UpgradeAgent/KeepRehearsal");
+
+    /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
+    public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;
+
+    /// <summary>The role of a certificate.</summary>
+    /// <param name="names">Its common name, and the names and addresses it is good for.</param>
+    public static CallerRole Of(ClusterConfig config, IReadOnlyCollection<string> names)
+    {
+        if (!AreApart(config))
+        {
+            return CallerRole.Member;
+        }
+
+        var isPooler = IsAmong(config.Poolers.SelectMany(p => new[] { p.Name, p.Keeper.Host }));
+        return IsAmong(config.Nodes.SelectMany(n => new[] { n.Name, n.Host, n.Agent.Host })) || (isPooler && !config.Tls.LimitProxies)
+                ? CallerRole.Member
+            : names.Intersect(config.Tls.Operators, StringComparer.OrdinalIgnoreCase).Any() ? CallerRole.Operator
+            : isPooler ? CallerRole.Proxy
+            : CallerRole.Reader;
+
+        // Any certificate may be valid for its own machine, so a loopback name identifies no host.
+        bool IsAmong(IEnumerable<string> hosts) =>
+            names.Where(n => !IsLoopback(n)).Intersect(hosts, StringComparer.OrdinalIgnoreCase).Any();
+    }
+
+    /// <summary>Whether a certificate with these names may give up acknowledged commits, in a forced failover or a restore.</summary>
+    public static bool MayLoseData(ClusterConfig config, IReadOnlyCollection<string> names) =>
+        Of(config, names) == CallerRole.Member || names.Intersect(config.Tls.DataLossOperators, StringComparer.OrdinalIgnoreCase).Any();
+
+    /// <summary>The role that a call needs. One that is not named here needs an operator.</summary>
+    /// <param name="method">Service and method, as gRPC has it: <c>pgcluster.v1.NodeAgent/Promote</c>.</param>
+    public static CallerRole Needed(string method) =>
+        _forReaders.Contains(method) ? CallerRole.Reader : _forMembers.Contains(method) ? CallerRole.Member : CallerRole.Operator;
+
+    public static bool Allows(CallerRole role, string method) =>
+        role >= Needed(method) || (role == CallerRole.Proxy && method == ReadLogins);
+
+    /// <summary>The poolers that share no host with a node.</summary>
+    public static IEnumerable<PoolerConfig> SeparatePoolers(ClusterConfig config) => config.Poolers.Where(
+        p => p.Node.Length == 0 && !IsLoopback(p.Keeper.Host) && config.Nodes.All(node => node.Host != p.Keeper.Host));
+
+    /// <summary>Whether a call may change something, so that it is worth a line in the log.</summary>
+    public static bool Changes(string method) => !_forReaders.Contains(method) && !_looks.Contains(method);
+
+    private static bool IsLoopback(string name) =>
+        name.Equals("localhost", StringComparison.OrdinalIgnoreCase)
+        || (IPAddress.TryParse(name, out var address) && IPAddress.IsLoopback(address));
+}

@@ -1,0 +1,64 @@
+using System.Text.RegularExpressions;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Access;
+
+/// <summary>The lexical rules of pg_hba.conf: continued lines, comments, quotes and lists.</summary>
+internal static partial class HbaFile
+{
+    /// <summary>The trimmed lines with their numbers. A backslash at the end continues a line, also in a comment or in quotes.</summary>
+    /// <param name="mayContinue">For a file that is only partly in this format: true while the reader is in such a part.</param>
+    public static IEnumerable<(int Number, string Text)> Lines(string text, Func<bool>? mayContinue = null)
+    {
+        var parts = text.Split('\n');
+        for (var index = 0; index < parts.Length; index++)
+        {
+            var (number, line) = (index + 1, "");
+            while (index < parts.Length && parts[index].TrimEnd('\r') is [.. var start, '\\'] && mayContinue?.Invoke() != false)
+            {
+                (line, index) = (line + start, index + 1);
+            }
+
+            yield return (number, (line + parts.ElementAtOrDefault(index)).Trim());
+        }
+    }
+
+    /// <summary>Splits a line. The fields keep their quotes, and a list is one field.</summary>
+    public static (string[] Fields, string Comment) Split(string line)
+    {
+        var parts = Line().Match(line).Groups;
+        return ([.. Field().Matches(parts[1].Value).Select(field => string.Join(',', Items(field.Value)))], parts[2].Value.Trim());
+    }
+
+    public static IEnumerable<string> Items(string list) => Item().Matches(list).Select(item => item.Value);
+
+    /// <summary>Quotes may enclose any part of a name. Within them, two quotes stand for one.</summary>
+    public static string Unquote(string name) =>
+        Quoted().Replace(name, part => part.Groups[1].Value.Replace("\"\"", "\"", StringComparison.Ordinal));
+
+    /// <summary>The rules of a file in a directory, with absolute names for the files that they refer to.</summary>
+    public static IEnumerable<string> Relocate(string text, string directory)
+    {
+        return Lines(text).Select(line => Split(line.Text).Fields).Where(fields => fields.Length > 0).Select(fields => fields switch
+        {
+            ["include" or "include_if_exists" or "include_dir", var file] => $"{fields[0]} {Absolute(file)}",
+            _ => string.Join(' ', fields.Select(list => string.Join(',', Items(list).Select(WithAbsoluteFile)))),
+        });
+
+        string WithAbsoluteFile(string item) => item is ['@', _, ..] ? "@" + Absolute(item[1..]) : item;
+
+        string Absolute(string file) => Unquote(file).StartsWith('/') ? file : NewServerAccess.Quote($"{directory}/{Unquote(file)}");
+    }
+
+    [GeneratedRegex("""^((?:"[^"]*"?|[^"#])*)(?:#(.*))?$""")]
+    private static partial Regex Line();
+
+    [GeneratedRegex("""(?:(?:"[^"]*"?|[^\s",])(?:,[\s,]*)?)+""")]
+    private static partial Regex Field();
+
+    [GeneratedRegex("""(?:"[^"]*"?|[^\s",])+""")]
+    private static partial Regex Item();
+
+    [GeneratedRegex("\"((?:[^\"]|\"\")*)\"")]
+    private static partial Regex Quoted();
+}

@@ -1,0 +1,86 @@
+using System.Net;
+
+namespace PgCluster.Engine.Access;
+
+/// <summary>Finds the rule of pg_hba.conf that decides a login. A null result of a test means that only the server can tell.</summary>
+/// <param name="addresses">See <see cref="Engine.Features.Settings.NodeConfiguration.Addresses"/>.</param>
+internal sealed class HbaMatcher(IReadOnlyDictionary<string, IReadOnlyList<string>> addresses)
+{
+    /// <summary>A database or role that only the keyword all matches.</summary>
+    public const string AnyName = "";
+
+    /// <summary>The first rule that certainly matches, and whether an earlier rule with another effect might match.</summary>
+    public (HbaRule? Rule, bool IsCertain) Find(IEnumerable<HbaRule> rules, SessionLogin login)
+    {
+        var candidates = rules.Select(rule => (Rule: rule, Matches: Matches(rule, login))).Where(c => c.Matches != false).ToList();
+        var found = candidates.Find(candidate => candidate.Matches == true).Rule;
+        return (found, candidates.TakeWhile(c => c.Matches is null).All(c => c.Rule.Rejects == (found?.Rejects ?? true)));
+    }
+
+    public bool? Admits(IEnumerable<HbaRule> rules, SessionLogin login) =>
+        Find(rules, login) is (var rule, IsCertain: true) ? rule is { Rejects: false } : null;
+
+    public IReadOnlyList<string> AddressesOf(string host) =>
+        IPAddress.TryParse(host, out var address) ? [address.ToString()] : addresses.GetValueOrDefault(host, []);
+
+    /// <summary>True if <paramref name="earlier"/> certainly matches every login that <paramref name="rule"/> matches.</summary>
+    public static bool Shadows(HbaRule earlier, HbaRule rule) =>
+        (earlier.Type == rule.Type || (earlier.Type == "host" && rule.Type != "local"))
+        && HbaFile.Items(rule.Database)
+            .All(name => HbaFile.Items(earlier.Database).Any(n => IsSameName(n, name) || (n == "all" && name != "replication")))
+        && HbaFile.Items(rule.User).All(name => HbaFile.Items(earlier.User).Any(n => IsSameName(n, name) || n == "all"))
+        && (earlier.Address == rule.Address || earlier.Address == "all"
+            || (Network(earlier.Address) is { } wide && Network(rule.Address) is { } narrow
+                && wide.PrefixLength <= narrow.PrefixLength && wide.Contains(narrow.BaseAddress)));
+
+    private bool? Matches(HbaRule rule, SessionLogin login) =>
+        TypeMatches(rule.Type, login) & AddressMatches(rule.Address, login.Address)
+        & Any(rule.Database, name => DatabaseMatches(name, login)) & Any(rule.User, name => UserMatches(name, login));
+
+    private static bool? TypeMatches(string type, SessionLogin login) => login.Address is null ? type == "local" : type switch
+    {
+        "host" => true,
+        "hostssl" => login.UsesTls,
+        "hostnossl" => !login.UsesTls,
+        "local" => false,
+        "hostgssenc" => login.UsesGss,
+        _ => !login.UsesGss,
+    };
+
+    public bool? AddressMatches(string pattern, string? address) =>
+        address is null || pattern == "all" ? true
+        : Network(pattern) is { } network ? IPAddress.TryParse(address, out var client) && network.Contains(client)
+        : addresses.GetValueOrDefault(pattern) is { Count: > 0 } resolved
+            ? resolved.Any(one => one == address || (Network(one) is not null && AddressMatches(one, address) == true))
+        : null;
+
+    public static bool? DatabaseMatches(string name, SessionLogin login) => (name, login.Database) switch
+    {
+        (_, null) => name == "replication",
+        ("all", _) => true,
+        ("replication", _) => false,
+        ("sameuser", var database) => database.Length > 0 && database == login.User,
+        ("samerole" or "samegroup", var database) => login.Roles.Contains(database),
+        (_, var database) => NameMatches(name, database),
+    };
+
+    public static bool? UserMatches(string name, SessionLogin login) => name switch
+    {
+        "all" => true,
+        ['+', .. var role] => login.Roles.Append(login.User).Contains(HbaFile.Unquote(role)),
+        _ => NameMatches(name, login.User),
+    };
+
+    /// <summary>Quotes matter only for a keyword or a group.</summary>
+    private static bool IsSameName(string left, string right) => left == right
+        || (HbaFile.Unquote(left) == HbaFile.Unquote(right)
+            && HbaFile.Unquote(left) is not ("all" or "replication" or "sameuser" or "samerole" or "samegroup" or ['+', ..]));
+
+    private static bool? NameMatches(string pattern, string name) =>
+        HbaFile.Unquote(pattern) is ['/', ..] ? null : HbaFile.Unquote(pattern) == name;
+
+    private static bool? Any(string list, Func<string, bool?> matches) =>
+        HbaFile.Items(list).Aggregate((bool?)false, (result, name) => result | matches(name));
+
+    private static IPNetwork? Network(string address) => IPNetwork.TryParse(address, out var network) ? network : null;
+}

@@ -1,0 +1,103 @@
+namespace PgCluster.Engine.Access;
+
+/// <summary>Decides whether a login would succeed again. The agent has no application's password with which to try it.</summary>
+internal sealed class LoginRule(AccessFacts server)
+{
+    // Limits the work for a pooler that no rule admits.
+    private const int MaxCandidates = 2000;
+
+    private static readonly TimeSpan RecentUse = TimeSpan.FromHours(1);
+
+    private readonly HbaMatcher _matcher = new(server.Addresses);
+    private readonly HbaRule[]? _rules = server.Rules?.Select(HbaRule.Of).ToArray();
+
+    public string? MethodOf(SessionLogin login) => Find(login) is ({ Rejects: false } rule, IsCertain: true) ? rule.Method : null;
+
+    /// <summary>Null if the login would succeed, or if an operator has dropped its role, its database or its managed rule.</summary>
+    public ServingFault? Judge(KnownLogin known)
+    {
+        var login = known.Login;
+        if (!server.Roles.TryGetValue(login.User, out var role) || !server.Databases.TryGetValue(login.Database!, out var database))
+        {
+            return null;
+        }
+
+        var (rule, isCertain) = Find(login);
+        var byRule = isCertain ? ByRule(rule, known) : null;
+        var byTls = login.UsesTls && !server.OffersTls ? "it uses TLS, but ssl is off" : null;
+        if (byRule is not null && byTls is null && server.AreRulesConfirmed && known.IdleSeconds > 0)
+        {
+            return null;
+        }
+
+        var part = $"on database {login.Database} from {login.Address ?? "the Unix socket"}";
+        if ((byTls ?? byRule ?? ByPassword(isCertain ? rule : null, role) ?? ByPrivileges(role, database)) is { } cause)
+        {
+            return new(login.User, part, cause, known.IdleSeconds < RecentUse.TotalSeconds);
+        }
+
+        return isCertain || _rules is null ? null : new(login.User, part, "only the server can evaluate its rule in pg_hba.conf", false);
+    }
+
+    /// <summary>An idle pooler has no session that would show that it is locked out.</summary>
+    /// <param name="tlsMode">Its server_tls_sslmode.</param>
+    public ServingFault? JudgePooler(string name, string host, string tlsMode)
+    {
+        var (subject, part) = ($"the clients of pooler {name}", $"from {host}");
+        if (!server.OffersTls && tlsMode is "require" or "verify-ca" or "verify-full")
+        {
+            return new(subject, part, $"the pooler has server_tls_sslmode = {tlsMode}, but ssl is off");
+        }
+
+        var usesTls = server.OffersTls && AsksForTls(tlsMode);
+        var logins = (
+            from database in server.Databases.Keys
+            from role in server.Roles
+            where role.Value is { CanLogIn: true, IsSuperuser: false }
+            from address in _matcher.AddressesOf(host)
+            select new SessionLogin(address, database, role.Key, usesTls)).Take(MaxCandidates).ToList();
+        if (logins.Count == 0 || logins.Exists(login => Find(login) is not (null or { Rejects: true }, IsCertain: true)))
+        {
+            return null;
+        }
+
+        // Otherwise, the pooler may connect from another address than that of its clients.
+        var needsOtherTls = logins.Exists(login => MethodOf(login with { UsesTls = !usesTls }) is not null);
+        return new(subject, part, $"pg_hba.conf admits no application's role {(usesTls ? "with" : "without")} TLS", needsOtherTls);
+    }
+
+    public static bool AsksForTls(string poolerMode) => poolerMode is not ("disable" or "allow");
+
+    private (HbaRule? Rule, bool IsCertain) Find(SessionLogin login) => _rules is null
+        ? (null, false)
+        : _matcher.Find(_rules, login with { Roles = server.Roles.GetValueOrDefault(login.User)?.MemberOf ?? [] });
+
+    private static string? ByRule(HbaRule? rule, KnownLogin known) => rule switch
+    {
+        null => $"pg_hba.conf has no rule for it {(known.Login.UsesTls ? "with" : "without")} TLS",
+        { Rejects: true } => $"the rule '{rule.Text}' matches it",
+        { UsesPassword: false, Method: not "trust" } when (known.Method ?? rule.Method) != rule.Method =>
+            $"it has logged in with {known.Method}, but its rule is '{rule.Text}'",
+        _ => null,
+    };
+
+    private static string? ByPassword(HbaRule? rule, RoleFacts role) => (rule?.Method.Split(' ')[0], role) switch
+    {
+        (not ("scram-sha-256" or "md5" or "password"), _) => null,
+        (_, { Password: "none" }) => "the role has no password",
+        (_, { ValidSeconds: <= 0 }) => "the role's password has expired",
+        ("scram-sha-256", { Password: "md5" }) => "the role has an MD5 password, but its rule requires scram-sha-256",
+        _ => null,
+    };
+
+    private string? ByPrivileges(RoleFacts role, DatabaseAccess database) => (role, database) switch
+    {
+        ({ CanLogIn: false }, _) => "the role has NOLOGIN",
+        (_, { AllowsConnections: false }) => "the database does not allow connections",
+        ({ IsSuperuser: true }, _) => null,
+        (_, { Grantees: { } grantees }) when !grantees.Intersect(role.Inherits).Any() => "the role lacks the privilege CONNECT",
+        ({ FreeConnections: <= 0 }, _) => "the role has reached its connection limit",
+        (_, { FreeConnections: <= 0 }) => "the database has reached its connection limit",
+        _ => server.FreeConnections <= 0 ? "only the reserved slots of max_connections are free" : null,
+    };
+}

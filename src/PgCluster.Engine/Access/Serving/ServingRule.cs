@@ -1,0 +1,49 @@
+namespace PgCluster.Engine.Access;
+
+/// <summary>The answer to the question whether a server can serve the applications.</summary>
+internal static class ServingRule
+{
+    /// <summary>The server's own logins, and those that any of the others has seen on a primary.</summary>
+    public static IReadOnlyList<KnownLogin> LoginsFor(ServingSurvey server, IEnumerable<ServingSurvey> others) =>
+        Latest(server.Logins.Concat(others.SelectMany(other => other.Logins).Where(known => known.IsOfPrimary)));
+
+    /// <summary>A client that has changed its encryption counts with the new one only.</summary>
+    public static KnownLogin[] Latest(IEnumerable<KnownLogin> logins) =>
+    [
+        .. from known in logins
+           group known by KeyOf(known) into same
+           let idle = same.Min(known => known.IdleSeconds)
+           from latest in same.Where(known => known.IdleSeconds <= idle).DistinctBy(known => (known.Login.UsesTls, known.Login.UsesGss))
+           select latest,
+    ];
+
+    public static (string, string?, string?, bool) KeyOf(KnownLogin known) =>
+        (known.Login.User, known.Login.Database, known.Login.Address, known.IsOfPrimary);
+
+    public static IEnumerable<ServingFault> DatabaseFaults(ServingSurvey server) => server.IsReadOnly
+        ? server.Faults.Append(new("all databases", "a write", "the configuration files set default_transaction_read_only"))
+        : server.Faults;
+
+    public static IEnumerable<ServingFault> LoginFaults(AccessFacts server, IEnumerable<KnownLogin> logins) =>
+        logins.Select(new LoginRule(server).Judge).OfType<ServingFault>().Distinct();
+
+    public static int CountFaults(ServingSurvey server) =>
+        DatabaseFaults(server).Concat(LoginFaults(server.Access, server.Logins)).Count(fault => fault.IsCertain);
+
+    /// <summary>One sentence for each cause, because hundreds of databases may share one.</summary>
+    public static IEnumerable<(string Text, string[] Subjects)> DescribeDatabases(IEnumerable<ServingFault> faults) =>
+        from fault in faults
+        group fault.Subject by (fault.Part, fault.Cause, fault.IsCertain) into same
+        select ($"{same.Key.Part} {(same.Key.IsCertain ? "fails" : "may fail")} in {Listed(same)}: {same.Key.Cause}", same.ToArray());
+
+    public static IEnumerable<(string Text, string[] Subjects)> DescribeLogins(IEnumerable<ServingFault> faults) =>
+        from fault in faults
+        group fault by (fault.Cause, fault.IsCertain) into same
+        let logins = Listed(same.Select(fault => $"{fault.Subject} {fault.Part}"))
+        select ($"a login {(same.Key.IsCertain ? "fails" : "may fail")} for {logins}: {same.Key.Cause}",
+            same.Select(fault => fault.Subject).Distinct().ToArray());
+
+    public static string Listed(IEnumerable<string> names) => names.Distinct().ToArray() is var all && all.Length > 10
+        ? $"{string.Join(", ", all[..10])} and {all.Length - 10} more"
+        : string.Join(", ", all);
+}

@@ -1,0 +1,68 @@
+namespace PgCluster.Engine.Access;
+
+/// <summary>The databases in which a trial opens a session. The others keep their earlier result.</summary>
+internal enum TrialScope
+{
+    All,
+
+    /// <summary>Those that have not passed since the server last loaded its configuration.</summary>
+    Unproven,
+
+    /// <summary>The few whose turn it is.</summary>
+    Next,
+
+    None,
+}
+
+/// <summary>What an application would get from one server.</summary>
+/// <param name="Faults">The faults of the databases. Those of the logins follow from <paramref name="Access"/>.</param>
+/// <param name="IsReadOnly">True if the configuration files set default_transaction_read_only.</param>
+internal sealed record ServingSurvey(
+    IReadOnlyList<ServingFault> Faults, bool IsReadOnly, AccessFacts Access, IReadOnlyList<KnownLogin> Logins, DatabaseNeeds Needs)
+{
+    /// <summary>After this time, a trial reports the remaining databases as not tried.</summary>
+    public static readonly TimeSpan TrialTimeout = TimeSpan.FromSeconds(40);
+
+    /// <summary>The time that a caller allows for a trial.</summary>
+    public static readonly TimeSpan Timeout = TrialTimeout + (2 * NodeInspection.StepTimeout);
+}
+
+/// <param name="Subject">The database, role or pooler.</param>
+/// <param name="Part">What fails for it. With the subject, it identifies the fault on every node.</param>
+/// <param name="IsCertain">False if the trial could not be made, or if the state may be intended.</param>
+internal sealed record ServingFault(string Subject, string Part, string Cause, bool IsCertain = true)
+{
+    public bool IsAmong(IEnumerable<ServingFault> faults) =>
+        faults.Any(other => other.IsCertain && (other.Subject, other.Part) == (Subject, Part));
+}
+
+/// <summary>A login that has succeeded.</summary>
+/// <param name="IsOfPrimary">True if every node must accept it, because it came to a primary over TCP.</param>
+/// <param name="IsFresh">True if one of its sessions began under the rules that are in force.</param>
+/// <param name="Method">The authentication method that admitted it; null if that is unknown.</param>
+/// <param name="IdleSeconds">The time since it last had a session.</param>
+internal sealed record KnownLogin(SessionLogin Login, bool IsOfPrimary, bool IsFresh, string? Method = null, double IdleSeconds = 0);
+
+/// <summary>What a server's databases and settings require of its host.</summary>
+/// <param name="Locales">The locales of the C library.</param>
+/// <param name="Libraries">The shared libraries that the catalogs refer to, without directory and suffix.</param>
+/// <param name="Packages">The Debian packages that provide the extensions and libraries on this host.</param>
+/// <param name="Unpackaged">The libraries that no package of this host provides.</param>
+internal sealed record DatabaseNeeds(string[] Locales, string[] Libraries, string[] Packages, string[] Unpackaged)
+{
+    public static DatabaseNeeds None { get; } = new([], [], [], []);
+
+    public static string LibraryName(string path) =>
+        path.Trim(' ', '"').Split('/')[^1] is var file && file.EndsWith(".so", StringComparison.Ordinal) ? file[..^3] : file;
+
+    public static IEnumerable<string> LibrariesIn(string setting) => setting.Split(',').Select(LibraryName).Where(name => name.Length > 0);
+
+    public static DatabaseNeeds Of(IReadOnlyCollection<DatabaseNeeds> hosts)
+    {
+        return new(
+            All(needs => needs.Locales), All(needs => needs.Libraries), All(needs => needs.Packages),
+            [.. All(needs => needs.Unpackaged).Where(library => hosts.All(needs => needs.Unpackaged.Contains(library)))]);
+
+        string[] All(Func<DatabaseNeeds, string[]> part) => [.. hosts.SelectMany(part).Distinct().Order(StringComparer.Ordinal)];
+    }
+}

@@ -1,0 +1,55 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>
+/// Value of <c>/cluster</c>: the cluster's identity, and the policy of its nodes. The initialization or the first leader creates it. Only
+/// an operator changes the identity. An agent does not touch a server that has another system identifier.
+/// </summary>
+/// <param name="SystemIdentifier">PostgreSQL's system identifier, made by initdb and the same on every server of the cluster.</param>
+/// <param name="InitializedAt">When it was written, by the writer's clock.</param>
+/// <param name="By">Who wrote it: user@host, or an agent.</param>
+internal sealed record ClusterRecord(string SystemIdentifier, string Name, DateTimeOffset InitializedAt, string By)
+{
+    /// <summary>
+    /// Rises whenever an operator replaces the cluster's data. WAL of a later incarnation is newer, whatever its timeline is. This and the
+    /// next two properties are null in a record of version 0.2.0 or earlier, until a leader completes it.
+    /// </summary>
+    public int? Incarnation { get; init; }
+
+    /// <summary>The major version of PostgreSQL.</summary>
+    public int? MajorVersion { get; init; }
+
+    /// <summary>See <see cref="ClusterPolicy"/>. <see cref="ClusterState.Policy"/> says whether it is in force.</summary>
+    public IReadOnlyDictionary<string, string>? Policy { get; init; }
+
+    [JsonIgnore]
+    public int NextIncarnation => (Incarnation ?? 1) + 1;
+
+    /// <summary>The member slots from before the adoption, which the agents replace; null when there were none.</summary>
+    public IReadOnlyList<FormerSlot>? FormerSlots { get; init; }
+
+    /// <summary>The system identifier that an operator has replaced with this one; null for the cluster's first.</summary>
+    public string? Replaces { get; init; }
+
+    /// <summary>
+    /// The identity that an agent acts on. It keeps the one that it knows when etcd loses the key, or another cluster is
+    /// initialized under the same key. It changes it only for an operator's replacement.
+    /// </summary>
+    public static ClusterRecord? InForce(ClusterRecord? known, ClusterRecord? stored) =>
+        stored is not null && (stored.Replaces is not null || known?.IsForeign(stored.SystemIdentifier) != true) ? stored : known;
+
+    /// <summary>True when this identity has replaced the other one. An initialization since then is newer in any incarnation.</summary>
+    public bool Succeeds(ClusterRecord? other) =>
+        Incarnation > other?.Incarnation && IsForeign(other.SystemIdentifier) && InitializedAt >= other.InitializedAt;
+
+    /// <summary>True when that system identifier is known and not this cluster's.</summary>
+    public bool IsForeign(string? systemIdentifier) => systemIdentifier is not null && systemIdentifier != SystemIdentifier;
+
+    /// <summary>Serializes the record for etcd.</summary>
+    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.ClusterRecord);
+
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    public static ClusterRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.ClusterRecord);
+}

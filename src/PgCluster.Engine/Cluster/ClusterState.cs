@@ -1,0 +1,137 @@
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>
+/// The cluster's small keys, read in one request at one revision. A record is null when its key is absent, and is parsed when it is first
+/// used. A record about leadership that cannot be parsed is an error, as if etcd had not answered.
+/// </summary>
+internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
+{
+    // These records contain timelines, which mean nothing under another system identifier.
+    private static readonly string[] Positions = [StoreKeys.LastLeader, StoreKeys.Synchronous, StoreKeys.Operation];
+
+    private View _view = new(null, null, null);
+
+    /// <summary>Who leads.</summary>
+    public LeaderRecord? Leader => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Leader], EngineJson.Default.LeaderRecord);
+
+    /// <summary>Who led last.</summary>
+    public LastLeader? LastLeader => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.LastLeader], EngineJson.Default.LastLeader);
+
+    /// <summary>The leader's latest heartbeat.</summary>
+    public StoreEntry? Heartbeat => this[StoreKeys.LeaderHeartbeat];
+
+    /// <summary>The standby lease of the current leader; null when there is no leader, or it has no such lease.</summary>
+    public StandbyLeaseRecord? StandbyLease =>
+        StandbyLeaseRecord.FromJson(this[StoreKeys.StandbyLease]?.Value) is { Grants.Count: > 0 } lease && lease.Term == Leader?.Term
+            ? lease
+            : null;
+
+    public SilenceRecord Silences => field ??= SilenceRecord.FromJson(this[StoreKeys.Silences]?.Value);
+
+    /// <summary>The decision of the current or last operation.</summary>
+    public OperationDecision? Operation =>
+        field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Operation], EngineJson.Default.OperationDecision);
+
+    /// <summary>The synchronous policies in force.</summary>
+    public SynchronousPolicyRecord? Synchronous =>
+        field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Synchronous], EngineJson.Default.SynchronousPolicyRecord);
+
+    /// <summary>Which database system the cluster is.</summary>
+    public ClusterRecord? Cluster => field ??= _view.Identity ?? EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterRecord);
+
+    /// <summary>The policy in force. Null if the last leader's version does not maintain it: each node then follows its file.</summary>
+    public IReadOnlyDictionary<string, string>? Policy => _view.Policy ?? (LastLeader?.FilePolicy is null ? null : Cluster?.Policy);
+
+    public IReadOnlyList<IDataReplacement> Replacements =>
+        field ??= [.. FeatureList.All.Select(feature => feature.FindReplacement(this)).OfType<IDataReplacement>()];
+
+    /// <summary>The keys that describe a replaced identity. They read as absent, and the next leader must replace or delete them.</summary>
+    public IReadOnlyList<string> ObsoleteKeys => _view.Identity is null ? [] : Positions;
+
+    /// <summary>Another database that clients move to, or have moved to.</summary>
+    public Redirect? Redirect => field ??= Redirect.FromJson(this[StoreKeys.Redirect]?.Value);
+
+    /// <summary>The primary's published address.</summary>
+    public StoreEntry? Published => this[keys.Primary];
+
+    /// <summary>Who holds the cluster's lock.</summary>
+    public StoreLockState? Lock => snapshot.Lock;
+
+    /// <summary>True while the agents must not manage their servers.</summary>
+    public bool IsReleased => this[StoreKeys.Released] is not null;
+
+    /// <summary>True while automatic failover is suspended.</summary>
+    public bool IsSuspended => this[StoreKeys.Suspended] is not null;
+
+    /// <summary>The nodes out of service, by name.</summary>
+    public IReadOnlyDictionary<string, NodeSuspension> SuspendedNodes =>
+        field ??= NodeSuspensions.From(snapshot.Entries.Where(IsSuspendedNode));
+
+    /// <summary>One of the keys as it was read; null when it was absent.</summary>
+    public StoreEntry? this[string key]
+    {
+        get
+        {
+            _view.Reads?.Add(key);
+            return ObsoleteKeys.Contains(key) ? null : Stored(key);
+        }
+    }
+
+    /// <summary>Reads it.</summary>
+    public static Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) =>
+        ReadAsync(store, config, [], cancellationToken);
+
+    /// <summary>Reads it, and some keys more.</summary>
+    public static async Task<ClusterState> ReadAsync(
+        IClusterStore store, ClusterConfig config, IReadOnlyList<string> more, CancellationToken cancellationToken)
+    {
+        var keys = new StoreKeys(config.Etcd.PrimaryKey);
+        string[] small =
+        [
+            keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
+            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease,
+            StoreKeys.Released, StoreKeys.Silences, .. FeatureList.All.SelectMany(feature => feature.Keys), .. more,
+        ];
+        return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
+    }
+
+    /// <summary>This state with a policy that overrides the recorded one.</summary>
+    public ClusterState WithPolicy(IReadOnlyDictionary<string, string>? newer) => With(_view with { Policy = newer });
+
+    /// <summary>This state with the identity that an agent remembers, if etcd has reverted to one that it replaced.</summary>
+    public ClusterState WithIdentity(ClusterRecord? known) => known?.Succeeds(Cluster) == true ? With(_view with { Identity = known }) : this;
+
+    /// <summary>This state, which adds every key that is read from it to a set.</summary>
+    public ClusterState Recording(ISet<string> reads) => With(_view with { Reads = reads });
+
+    /// <summary>The condition that a key still is as it was read.</summary>
+    public StoreCondition Unchanged(string key) => StoreCondition.Unchanged(key, Stored(key));
+
+    /// <summary>
+    /// For an agent: deletes the suspensions whose time is over (<see cref="SuspensionEnd"/>), and returns the state without them.
+    /// </summary>
+    public async Task<ClusterState> EndOverdueSuspensionsAsync(IClusterStore store, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var standing = new List<StoreEntry>();
+        foreach (var entry in snapshot.Entries)
+        {
+            var until = entry.Key == StoreKeys.Suspended ? Suspension.FromJson(entry.Value)?.Until
+                : IsSuspendedNode(entry) ? NodeSuspensions.FromJson(entry.Value)?.Until
+                : null;
+            if (!await SuspensionEnd.TryAsync(store, entry, until, time, cancellationToken))
+            {
+                standing.Add(entry);
+            }
+        }
+
+        return new(keys, snapshot with { Entries = standing }) { _view = _view };
+    }
+
+    private static bool IsSuspendedNode(StoreEntry entry) => entry.Key.StartsWith(StoreKeys.SuspendedNodes, StringComparison.Ordinal);
+
+    private StoreEntry? Stored(string key) => snapshot.Entries.FirstOrDefault(e => e.Key == key);
+
+    private ClusterState With(View view) => new(keys, snapshot) { _view = view };
+
+    private sealed record View(IReadOnlyDictionary<string, string>? Policy, ClusterRecord? Identity, ISet<string>? Reads);
+}

@@ -1,0 +1,71 @@
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>
+/// The nodes a process began its work with, and whether they still are the cluster's. When they are not, it ends its work and begins anew.
+/// </summary>
+/// <param name="members">What stands in the store.</param>
+internal sealed class ClusterMembership(ClusterConfig file, Members members)
+{
+    /// <summary>How long a process that ends its work lets the calls that are under way come to their end.</summary>
+    public static readonly TimeSpan LongestDrain = TimeSpan.FromSeconds(15);
+
+    private readonly TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The configuration in effect.</summary>
+    public ClusterConfig Config { get; } = MemberOverlay.Apply(file, members);
+
+    /// <summary>Revision of the latest change of the members that is known to be in <see cref="Config"/>.</summary>
+    public long Revision { get; private set; } = members.Revision;
+
+    /// <summary>Completes when <see cref="Config"/> is not the cluster's any more.</summary>
+    public Task Changed => _changed.Task;
+
+    /// <summary>The records that are not in effect, each with why.</summary>
+    public IReadOnlyDictionary<string, string> Refused(Members now) => MemberRule.Refused(file, now);
+
+    /// <summary>
+    /// Compares with what stands in the store now; false, and <see cref="Changed"/> completes, when the work has to begin anew.
+    /// </summary>
+    public bool IsCurrent(Members now)
+    {
+        if (MemberOverlay.Apply(file, now).Equals(Config))
+        {
+            Revision = now.Revision;
+            return true;
+        }
+
+        _changed.TrySetResult();
+        return false;
+    }
+}
+
+/// <summary>Everything below <c>/members/</c> at one moment.</summary>
+/// <param name="Records">The records by the node's name, the latest last.</param>
+/// <param name="Revision">Revision of the latest change; 0 when there was none, -1 when the store was not asked.</param>
+internal sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records, long Revision)
+{
+    /// <summary>Null when the cluster has inherited none.</summary>
+    public InheritedOptions? Inherited { get; init; }
+
+    /// <summary>What is known before the store has answered: nothing.</summary>
+    public static Members Unread { get; } = new(new Dictionary<string, MemberRecord>(), -1);
+
+    /// <summary>Reads them.</summary>
+    public static async Task<Members> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
+        From((await store.ListAsync(StoreKeys.Members, cancellationToken)).Entries);
+
+    /// <summary>Of these entries the ones that can be read.</summary>
+    public static Members From(IReadOnlyList<StoreEntry> entries) => new(
+        entries.Where(e => e.Key != StoreKeys.Inherited).OrderBy(e => e.ModRevision)
+            .Select(e => (Name: e.Key[StoreKeys.Members.Length..], Record: MemberRecord.FromJson(e.Value)))
+            .Where(m => m.Record is not null)
+            .ToDictionary(m => m.Name, m => m.Record!, StringComparer.Ordinal),
+        entries.Select(e => e.ModRevision).DefaultIfEmpty().Max())
+    {
+        Inherited = InheritedOptions.FromJson(entries.FirstOrDefault(e => e.Key == StoreKeys.Inherited)?.Value),
+    };
+
+    /// <summary>All but these.</summary>
+    internal Members Without(IEnumerable<string> names) =>
+        this with { Records = Records.ExceptBy(names, r => r.Key, StringComparer.Ordinal).ToDictionary(StringComparer.Ordinal) };
+}

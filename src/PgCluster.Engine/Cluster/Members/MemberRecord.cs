@@ -1,0 +1,85 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>
+/// Value of <c>/members/NAME</c>: what the cluster has agreed on about a node. It lies over the configuration files, field by field: what
+/// is null here is as the file says. A node that no file has is a member when host, agent and http are set.
+/// </summary>
+internal sealed record MemberRecord
+{
+    /// <summary>Host of its PostgreSQL.</summary>
+    public string? Host { get; init; }
+
+    /// <summary>TCP port of its PostgreSQL.</summary>
+    public int? Port { get; init; }
+
+    /// <summary>host:port where its agent serves the agent API.</summary>
+    public string? Agent { get; init; }
+
+    /// <summary>host:port where its agent serves health and metrics.</summary>
+    public string? Http { get; init; }
+
+    /// <summary>PostgreSQL's data directory on the node.</summary>
+    public string? DataDirectory { get; init; }
+
+    /// <summary>File that takes the server's output when the agent starts it.</summary>
+    public string? LogFile { get; init; }
+
+    /// <summary>Rack, zone or site.</summary>
+    public string? FailureDomain { get; init; }
+
+    /// <summary>Preference among equals.</summary>
+    public int? Weight { get; init; }
+
+    /// <summary>True when the node must never be promoted.</summary>
+    public bool? NoFailover { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.NoSync"/>.</summary>
+    public bool? NoSync { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.SyncPriority"/>.</summary>
+    public int? SyncPriority { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.ReplicateFrom"/>.</summary>
+    public IReadOnlyList<string>? ReplicateFrom { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.CloneFrom"/>.</summary>
+    public bool? CloneFrom { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.NoLoadBalance"/>.</summary>
+    public bool? NoLoadBalance { get; init; }
+
+    /// <summary>See <see cref="Configuration.NodeConfig.Tags"/>.</summary>
+    public IReadOnlyList<string>? Tags { get; init; }
+
+    /// <summary>True when the node was removed from the cluster, whatever a file says.</summary>
+    public bool Removed { get; init; }
+
+    /// <summary>Of a removed node: true when its agent stops its server.</summary>
+    public bool StopServer { get; init; }
+
+    /// <summary>Who wrote this: user@host.</summary>
+    public string? By { get; init; }
+
+    /// <summary>Serializes the record for etcd.</summary>
+    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.MemberRecord);
+
+    /// <summary>As JSON that replaces <paramref name="stored"/>, with the settings in it that only a newer version knows.</summary>
+    public string ToJsonOver(string? stored)
+    {
+        var json = JsonNode.Parse(ToJson())!.AsObject();
+        var known = EngineJson.Default.MemberRecord.Properties.Select(p => p.Name);
+        var before = FromJson(stored) is null ? [] : JsonNode.Parse(stored!)!.AsObject();
+        foreach (var (name, value) in before.ExceptBy(known, p => p.Key))
+        {
+            json[name] = value?.DeepClone();
+        }
+
+        return json.ToJsonString();
+    }
+
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    public static MemberRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.MemberRecord);
+}

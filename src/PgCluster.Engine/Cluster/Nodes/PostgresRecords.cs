@@ -1,0 +1,197 @@
+using System.Text.Json.Serialization;
+
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>What a data directory holds.</summary>
+internal enum DataDirectoryState
+{
+    /// <summary>Nobody has looked, or could.</summary>
+    Unknown = 0,
+
+    /// <summary>Nothing: it is missing, or has no file in it.</summary>
+    Empty,
+
+    /// <summary>A database cluster.</summary>
+    Cluster,
+
+    /// <summary>Files, but no database cluster.</summary>
+    Other,
+}
+
+/// <summary>Everything an agent sees of its server at one moment.</summary>
+internal sealed partial record PostgresStatus
+{
+    /// <summary>The condition.</summary>
+    public required NodeState State { get; init; }
+
+    /// <summary>Primary or standby; what the data directory says when the server is down.</summary>
+    public NodeRole Role { get; init; }
+
+    /// <summary>Process id of the postmaster; 0 when it does not run.</summary>
+    public int PostmasterPid { get; init; }
+
+    /// <summary>The <see cref="ClusterRecord.Incarnation"/> of its data, which the agent adds to its reports; null when unknown.</summary>
+    public int? Incarnation { get; init; }
+
+    /// <summary>Timeline written or received; from pg_control when down; 0 when unknown.</summary>
+    public int Timeline { get; init; }
+
+    /// <summary>The latest entries of that timeline's history, oldest first; null when unknown, as from an agent before 0.4.0.</summary>
+    public IReadOnlyList<TimelineSwitch>? Ancestors { get; init; }
+
+    /// <summary>Write position of a primary, receive position of a standby; the latest checkpoint when down.</summary>
+    public Lsn? Lsn { get; init; }
+
+    /// <summary>Flush position of a running primary: no crash takes the WAL before it away.</summary>
+    public Lsn? FlushLsn { get; init; }
+
+    /// <summary>True when the server answers the agent with an error, such as a refused login: it may be serving other clients.</summary>
+    public bool RefusesAgent { get; init; }
+
+    /// <summary>Why a new login fails; null when it succeeds.</summary>
+    public LoginFault? LoginFault { get; init; }
+
+    /// <summary>The evidence that no client can start a session; null when there is none.</summary>
+    [JsonIgnore]
+    public string? SessionFault => LoginFault is { AffectsAll: true } fault ? $"PostgreSQL cannot start sessions: {fault.Error}" : null;
+
+    /// <summary>True when the agent finds no postmaster, but the node's port accepts connections.</summary>
+    public bool PortTaken { get; init; }
+
+    /// <summary>True when no server runs, whatever the data directory contains.</summary>
+    [JsonIgnore]
+    public bool IsDown =>
+        this is { State: NodeState.Stopped or NodeState.Crashed } or { State: NodeState.Unknown, PostmasterPid: 0, PortTaken: false };
+
+    /// <summary>True when the data directory has no database cluster, even if a server still runs on it.</summary>
+    [JsonIgnore]
+    public bool HasLostData => Data is DataDirectoryState.Empty or DataDirectoryState.Other;
+
+    /// <summary>True while the postmaster is shutting down.</summary>
+    public bool ShuttingDown { get; init; }
+
+    /// <summary>True while the data directory has recovery.signal and no standby.signal: an operator is restoring it.</summary>
+    public bool Restoring { get; init; }
+
+    /// <summary>
+    /// True for a former primary whose standby.signal only keeps other programs from starting it as a primary. Its role stays
+    /// <see cref="NodeRole.Primary"/>, and its state is <see cref="NodeState.Starting"/> while it runs.
+    /// </summary>
+    public bool Deposed { get; init; }
+
+    /// <summary>True for a stopped server whose rewind was interrupted. It cannot be started before another one has finished.</summary>
+    public bool HalfRewound { get; init; }
+
+    /// <summary>Replay position of a standby.</summary>
+    public Lsn? ReplayLsn { get; init; }
+
+    /// <summary>
+    /// Seconds that a standby's replay is behind; null on a primary and when unknown. A probe knows only the age of the last replayed
+    /// commit while received WAL is outstanding; the agent's answers over gRPC and HTTP add what <see cref="Engine.Operations.StandbyLag"/>
+    /// measures.
+    /// </summary>
+    public double? ReplayLagSeconds { get; init; }
+
+    /// <summary>host:port a standby streams from; null when it does not.</summary>
+    public string? UpstreamAddress { get; init; }
+
+    /// <summary>primary_slot_name: the slot a standby streams through; empty for none, null when unknown.</summary>
+    public string? UpstreamSlot { get; init; }
+
+    /// <summary>True when replay is paused.</summary>
+    public bool ReplayPaused { get; init; }
+
+    /// <summary>recovery_min_apply_delay in milliseconds.</summary>
+    public int ApplyDelayMs { get; init; }
+
+    /// <summary>
+    /// True for a delayed standby that has lost its connection. PostgreSQL reconnects only when it has replayed the WAL that it has, which
+    /// takes up to the delay.
+    /// </summary>
+    [JsonIgnore]
+    public bool IsReplayingDelayed => this is { State: NodeState.NotStreaming, ApplyDelayMs: > 0 } && ReplayLsn < Lsn;
+
+    /// <summary>server_version; from PG_VERSION when down.</summary>
+    public string? ServerVersion { get; init; }
+
+    /// <summary>What its data directory holds.</summary>
+    public DataDirectoryState Data { get; init; }
+
+    /// <summary>System identifier of the data directory.</summary>
+    public string? SystemIdentifier { get; init; }
+
+    /// <summary>synchronous_standby_names as this server has it.</summary>
+    public string SynchronousStandbyNames { get; init; } = "";
+
+    /// <summary>Who streams from this server.</summary>
+    public IReadOnlyList<ReplicationPeer> Standbys { get; init; } = [];
+
+    /// <summary>Replication slots of this server.</summary>
+    public IReadOnlyList<ReplicationSlot> Slots { get; init; } = [];
+
+    /// <summary>
+    /// The settings by which logical slots go along with a failover, as this server has them; without those that its version does not know.
+    /// </summary>
+    public IReadOnlyDictionary<string, string> ReplicationSettings { get; init; } = new Dictionary<string, string>();
+
+    /// <summary>
+    /// Databases whose text was sorted by another version of the system's collations than this host has: their indexes may be wrong here.
+    /// </summary>
+    public IReadOnlyList<string> OtherCollations { get; init; } = [];
+
+    /// <summary>max_slot_wal_keep_size in MiB; -1 when slots may keep WAL until the disk is full, null when unknown.</summary>
+    public int? SlotWalKeepMegabytes { get; init; }
+
+    /// <summary>Settings that were changed and wait for a restart (pg_settings.pending_restart), and a replaced program.</summary>
+    public IReadOnlyList<PendingSetting> PendingSettings { get; init; } = [];
+
+    /// <summary>
+    /// The settings that a standby must have at least as large as its primary, else it stops replaying: see
+    /// <see cref="Engine.Replication.RestartRule"/>.
+    /// </summary>
+    public IReadOnlyDictionary<string, long> HotStandbyLimits { get; init; } = new Dictionary<string, long>();
+
+    /// <summary>Why this node could not be copied anew by its agent; null when nothing is known against it.</summary>
+    public string? CopyObstacle { get; init; }
+
+    /// <summary>WAL segments that wait for archive_command; 0 when archiving is off.</summary>
+    public int ArchiveBacklog { get; init; }
+
+    /// <summary>archive_mode is on and the last attempt failed.</summary>
+    public bool ArchiverFailing { get; init; }
+
+    /// <summary>Seconds for which the oldest WAL segment has waited for the archiver; null when none waits.</summary>
+    public double? ArchiveWaitSeconds { get; init; }
+
+    /// <summary>
+    /// Why this server may acknowledge a commit that none of its synchronous standbys has flushed, one clause for each cause. Null when
+    /// that is unknown.
+    /// </summary>
+    public IReadOnlyList<string>? DurabilityGaps { get; init; }
+
+    /// <summary>What the state was concluded from.</summary>
+    public string Evidence { get; init; } = "";
+}
+
+/// <summary>The failure of the agent's latest logins.</summary>
+/// <param name="AffectsAll">False if the server is only full or slow, or rejects only the agent.</param>
+internal sealed record LoginFault(string Error, bool AffectsAll);
+
+/// <summary>A row of pg_stat_replication.</summary>
+/// <param name="Name">application_name: the standby node's name.</param>
+/// <param name="State">streaming, catchup, startup, backup.</param>
+/// <param name="SyncState">Its part in synchronous replication.</param>
+/// <param name="SentLsn">Sent.</param>
+/// <param name="FlushLsn">Flushed by the standby.</param>
+/// <param name="ReplayLsn">Replayed by the standby.</param>
+internal sealed record ReplicationPeer(string Name, string State, SyncState SyncState, Lsn? SentLsn, Lsn? FlushLsn, Lsn? ReplayLsn);
+
+/// <summary>A setting that waits for a restart.</summary>
+/// <param name="Name">The setting.</param>
+/// <param name="Value">Its value now.</param>
+/// <param name="NewValue">Its value after the restart, as it is written in the configuration; null when the server did not say.</param>
+internal sealed record PendingSetting(string Name, string Value, string? NewValue)
+{
+    /// <summary>The name under which a server program that was replaced on disk is listed; the values are versions.</summary>
+    public const string Program = "server program";
+}

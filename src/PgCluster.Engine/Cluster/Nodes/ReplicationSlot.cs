@@ -1,0 +1,17 @@
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>A row of pg_replication_slots.</summary>
+/// <param name="Name">slot_name.</param>
+/// <param name="Logical">True for a logical slot.</param>
+/// <param name="Active">In use now.</param>
+/// <param name="Synced">
+/// From PostgreSQL 17 on. Of a primary: marked, so that standbys copy it. Of a standby: a copy that is complete.
+/// </param>
+internal sealed record ReplicationSlot(string Name, bool Logical, bool Active, bool Synced)
+{
+    /// <summary>The oldest WAL it keeps; null when it keeps none, or lost it to max_slot_wal_keep_size.</summary>
+    public Lsn? RestartLsn { get; init; }
+
+    /// <summary>Age in transactions of the older of xmin and catalog_xmin; null when the slot has neither.</summary>
+    public long? XminAge { get; init; }
+}

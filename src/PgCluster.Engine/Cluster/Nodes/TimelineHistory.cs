@@ -1,0 +1,108 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>The line of timelines that led to a server's own.</summary>
+/// <param name="Timeline">The timeline the server is on.</param>
+/// <param name="Switches">Its ancestors, oldest first, each with its end.</param>
+internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch> Switches)
+{
+    /// <summary>Name of its file in pg_wal. Timeline 1 has none.</summary>
+    public static string FileName(int timeline) => string.Create(CultureInfo.InvariantCulture, $"{timeline:X8}.history");
+
+    /// <summary>Reads a history file: parent timeline, switch position and reason, separated by tabs; lines with # say nothing.</summary>
+    /// <exception cref="FormatException">A line is not of that form.</exception>
+    public static TimelineHistory Parse(int timeline, string text)
+    {
+        var switches = new List<TimelineSwitch>();
+        foreach (var line in text.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
+        {
+            if (line[0] == '#')
+            {
+                continue;
+            }
+
+            var fields = line.Split((char[]?)null, 3, StringSplitOptions.RemoveEmptyEntries);
+            switches.Add(
+                fields.Length >= 2
+                && int.TryParse(fields[0], NumberStyles.None, CultureInfo.InvariantCulture, out var parent)
+                && Lsn.TryParse(fields[1], out var lsn)
+                    ? new TimelineSwitch(parent, lsn)
+                    : throw new FormatException($"invalid line in a timeline history file: '{line}'"));
+        }
+
+        // A recovery that stops before its target timeline begins still lists that timeline, after its ancestors' original ends.
+        for (var i = switches.Count - 2; i >= 0; i--)
+        {
+            switches[i] = switches[i + 1].Lsn < switches[i].Lsn ? switches[i] with { Lsn = switches[i + 1].Lsn } : switches[i];
+        }
+
+        return new TimelineHistory(timeline, switches);
+    }
+
+    /// <summary>The timeline that the byte before <paramref name="end"/> was written on.</summary>
+    public int TimelineBefore(Lsn end) => Switches.FirstOrDefault(ended => end <= ended.Lsn)?.Timeline ?? Timeline;
+
+    /// <summary>The timeline that has a complete segment. At a timeline switch, that is the newer one.</summary>
+    public int TimelineOf(ulong segment, ulong segmentBytes) => TimelineBefore(new Lsn((segment + 1) * segmentBytes));
+
+    public string SegmentName(ulong segment, ulong segmentBytes) =>
+        WalSegment.Name(TimelineOf(segment, segmentBytes), segment, segmentBytes);
+
+    /// <summary>The history of this timeline or an ancestor; null for any other timeline.</summary>
+    public TimelineHistory? UpTo(int timeline) => timeline == Timeline || Switches.Any(ended => ended.Timeline == timeline)
+        ? new(timeline, [.. Switches.TakeWhile(ended => ended.Timeline != timeline)])
+        : null;
+
+    /// <summary>Where a timeline of this line begins.</summary>
+    public Lsn BeginOf(int timeline)
+    {
+        var begin = Lsn.Zero;
+        foreach (var ended in Switches)
+        {
+            if (ended.Timeline == timeline)
+            {
+                break;
+            }
+
+            begin = ended.Lsn;
+        }
+
+        return begin;
+    }
+
+    /// <summary>Where this line and another part; null when they have nothing in common.</summary>
+    public TimelineFork? ForkFrom(TimelineHistory other)
+    {
+        TimelineFork? fork = null;
+        for (var i = 0; TimelineAt(i) is { } timeline && timeline == other.TimelineAt(i); i++)
+        {
+            var (end, otherEnd) = (EndAt(i), other.EndAt(i));
+            fork = new TimelineFork(timeline, Earlier(end, otherEnd));
+            if (end != otherEnd)
+            {
+                // The next timelines may have the same number and are still two: each of two servers was promoted without the other.
+                break;
+            }
+        }
+
+        return fork;
+    }
+
+    private int? TimelineAt(int index) =>
+        index < Switches.Count ? Switches[index].Timeline : index == Switches.Count ? Timeline : null;
+
+    private Lsn? EndAt(int index) => index < Switches.Count ? Switches[index].Lsn : null;
+
+    private static Lsn? Earlier(Lsn? one, Lsn? other) => one is null || other < one ? other ?? one : one;
+}
+
+/// <summary>Where a timeline ended: one line of a history file.</summary>
+/// <param name="Timeline">The timeline that ended.</param>
+/// <param name="Lsn">The first position that belongs to the next one.</param>
+internal sealed record TimelineSwitch(int Timeline, Lsn Lsn);
+
+/// <summary>How far two servers have the same WAL.</summary>
+/// <param name="Timeline">The last timeline they have in common.</param>
+/// <param name="Lsn">Where they part; null when both are still on that timeline, so that only one can be ahead of the other.</param>
+internal sealed record TimelineFork(int Timeline, Lsn? Lsn);

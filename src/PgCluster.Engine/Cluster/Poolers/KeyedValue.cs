@@ -1,0 +1,77 @@
+using System.Runtime.CompilerServices;
+
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>A key's value at a revision.</summary>
+/// <param name="Value">The value, which may be empty; null when the key is absent.</param>
+/// <param name="Revision">The revision of the last change. For an absent key, a revision at which it was absent.</param>
+/// <param name="Generation">See <see cref="Engine.Store.IClusterStore.Generation"/>.</param>
+internal sealed record KeyedValue(string Key, string? Value, long Revision, int Generation = 0);
+
+/// <summary>Filters for a sequence of keyed values. Each filter remembers the last value that it passed for each key.</summary>
+internal static class KeyedValueOperators
+{
+    /// <summary>Drops values that are not newer than the last one of their key. A poll and the watch can overtake each other.</summary>
+    public static async IAsyncEnumerable<KeyedValue> WithRisingRevisions(
+        this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        Dictionary<string, (int Generation, long Revision)> last = new(StringComparer.Ordinal);
+        await foreach (var item in source.WithCancellation(cancellationToken))
+        {
+            if (!last.TryGetValue(item.Key, out var seen) || (item.Generation, item.Revision).CompareTo(seen) > 0)
+            {
+                last[item.Key] = (item.Generation, item.Revision);
+                yield return item;
+            }
+        }
+    }
+
+    /// <summary>
+    /// Combines both keys into the pooler's target, once both are known. A proxy that knew only the primary would point clients back to a
+    /// database that they were moved from. Under an active redirect, a new primary that changes nothing is not passed on.
+    /// </summary>
+    /// <param name="source">The values of the primary's key and of the redirect.</param>
+    /// <param name="primaryKey">The primary's key.</param>
+    public static async IAsyncEnumerable<WantedTarget> AsWantedTargets(
+        this IAsyncEnumerable<KeyedValue> source, string primaryKey, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        KeyedValue? primary = null;
+        KeyedValue? redirect = null;
+        WantedTarget? last = null;
+        await foreach (var item in source.WithCancellation(cancellationToken))
+        {
+            (primary, redirect) = item.Key == primaryKey ? (item, redirect) : (primary, item);
+            if (primary is null || redirect is null)
+            {
+                continue;
+            }
+
+            var wanted = WantedTarget.Decide(primary, redirect);
+            if (item.Key == primaryKey && wanted.Target?.Database is not null && last?.Target == wanted.Target)
+            {
+                continue;
+            }
+
+            yield return last = wanted;
+        }
+    }
+
+    /// <summary>Passes only the first of consecutive absences, because each poll reports the same absence at a later revision.</summary>
+    internal static async IAsyncEnumerable<KeyedValue> WithOneAbsence(
+        this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        HashSet<string> absent = new(StringComparer.Ordinal);
+        await foreach (var item in source.WithCancellation(cancellationToken))
+        {
+            if (item.Value is not null)
+            {
+                absent.Remove(item.Key);
+                yield return item;
+            }
+            else if (absent.Add(item.Key))
+            {
+                yield return item;
+            }
+        }
+    }
+}

@@ -1,0 +1,24 @@
+using System.Text.Json;
+
+namespace PgCluster.Engine.Cluster;
+
+/// <summary>Value of <c>/roles</c>: which role each member has, as the leader decided last.</summary>
+/// <param name="Primary">The leader that decided.</param>
+/// <param name="Roles">Every member's role; a node that is not here has none yet, and is a spare.</param>
+/// <param name="DecidedAt">When, by that leader's clock.</param>
+internal sealed record RoleRecord(string Primary, IReadOnlyDictionary<string, MemberRole> Roles, DateTimeOffset DecidedAt)
+{
+    /// <summary>The role of a node.</summary>
+    public MemberRole Of(string node) => Roles.GetValueOrDefault(node);
+
+    /// <summary>True when it says the same of the same members, under the same primary.</summary>
+    public bool Says(string primary, IReadOnlyDictionary<string, MemberRole> roles) =>
+        Primary == primary && Roles.Count == roles.Count && roles.All(r => Roles.TryGetValue(r.Key, out var own) && own == r.Value);
+
+    /// <summary>Serializes the record for etcd.</summary>
+    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RoleRecord);
+
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    public static RoleRecord? FromJson(string? json) =>
+        EngineJson.Read(json, EngineJson.Default.RoleRecord) is { Roles: not null } read ? read : null;
+}

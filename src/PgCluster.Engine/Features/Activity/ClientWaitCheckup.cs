@@ -1,0 +1,86 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Activity;
+
+/// <summary>Names the sessions that keep clients waiting. The evidence never has query text, because it also reaches readers.</summary>
+internal static class ClientWaitCheckup
+{
+    private const string Name = "ClientWaits";
+
+    // Shorter waits are normal under load.
+    private const double LongSeconds = 5;
+
+    // Fewer blocked sessions are only a warning, unless clients queue at a pooler: CREATE INDEX CONCURRENTLY may wait for hours.
+    private const int PileUp = 10;
+
+    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(
+        ClusterScope cluster, IEnumerable<ClusterNode> nodes, IReadOnlyList<PoolerInfo> poolers, CancellationToken cancellationToken) =>
+        nodes.Where(n => n.State is NodeState.Running or NodeState.NotStreaming).Select(n => n.Name).ToArray() is [_, ..] running
+            ? Judge(await ActivitySurvey.ReadAsync(cluster, running, poolers, cancellationToken), poolers)
+            : [];
+
+    public static IReadOnlyList<PreflightCheck> Judge(ActivitySurvey survey, IEnumerable<PoolerInfo> poolers)
+    {
+        var queues = poolers.Where(p => p is { State: PoolerState.Active, ClientsWaiting: > 0 }).ToList();
+        PreflightCheck[] waits = [.. survey.Sessions.GroupBy(s => s.Node).SelectMany(node => Commits(node).Concat(Locks(node, queues)))];
+        PreflightCheck[] problems =
+        [
+            .. waits,
+            .. Checkup.IsSound(waits) ? queues.SelectMany(pooler => FullPools(pooler, survey.Sessions)) : [],
+            .. survey.NodeErrors.Concat(survey.PoolerErrors.Where(error => queues.Exists(p => p.Name == error.Target)))
+                .Select(error => new PreflightCheck(Name, CheckStatus.Warning, error.Message, "query pg_stat_activity instead")),
+        ];
+        return problems.Length > 0 ? problems : [new(Name, CheckStatus.Passed, $"no session has blocked clients for {LongSeconds} s")];
+    }
+
+    private static IEnumerable<PreflightCheck> Commits(IGrouping<string, ServerActivity> node)
+    {
+        // PostgreSQL does not report when this wait began, so a single long statement proves nothing.
+        if (node.Count(s => s is { AwaitsStandby: true, StateSeconds: >= LongSeconds }) is > 0 and var count)
+        {
+            yield return new(Name, count > 1 ? CheckStatus.Failed : CheckStatus.Warning,
+                $"{count} commits on {node.Key} are waiting for a synchronous standby",
+                "restore the standby; do not cancel these commits, because they exist only on this node");
+        }
+    }
+
+    private static IEnumerable<PreflightCheck> Locks(IGrouping<string, ServerActivity> node, List<PoolerInfo> queues)
+    {
+        var waitersOf = ActivitySurvey.WaitersIn(node);
+
+        // Null represents the prepared transactions, which have no session.
+        foreach (var blocker in node.Where(s => s is { IsRootBlocker: true, AwaitsStandby: false }).Append<ServerActivity?>(null))
+        {
+            var waiters = waitersOf(blocker?.Pid ?? ServerActivity.PreparedTransaction);
+            var queued = queues.Where(pooler => waiters.Exists(w => w.Pooler == pooler.Name)).Sum(pooler => pooler.ClientsWaiting);
+            var isLong = waiters.Exists(w => w.LockSeconds >= LongSeconds) || (queued > 0 && blocker?.TransactionSeconds >= LongSeconds);
+
+            // Applications wait for advisory locks deliberately, for example to elect a worker.
+            if (isLong && (queued > 0 || waiters.Exists(w => w.WaitEvent != "Lock:advisory")))
+            {
+                yield return new(Name, queued > 0 || waiters.Count >= PileUp ? CheckStatus.Failed : CheckStatus.Warning,
+                    $"{(blocker is null ? $"a prepared transaction on {node.Key}" : $"{Describe(blocker)},")} blocks {waiters.Count} "
+                    + $"session{(waiters.Count == 1 ? "" : "s")}{(queued > 0 ? $", and {queued} clients queue at the poolers" : "")}; "
+                    + $"pid {waiters[0].Pid} is waiting for {waiters[0].Lock}",
+                    blocker is null
+                        ? "find it in pg_prepared_xacts, and have its transaction manager commit it or roll it back"
+                        : $"run Stop-PgActivity {blocker.Id} if its transaction may be rolled back; Get-PgActivity shows the queries",
+                    Reason.BlockedBySessions)
+                { Node = node.Key, Objects = blocker is null ? [] : [blocker.Id] };
+            }
+        }
+    }
+
+    private static IEnumerable<PreflightCheck> FullPools(PoolerInfo pooler, IEnumerable<ServerActivity> sessions) =>
+        from pool in sessions.Where(s => s.Pooler == pooler.Name).GroupBy(s => (s.Node, s.Database, s.User))
+        let stuck = pool.Where(s => s.TransactionSeconds >= LongSeconds).ToArray()
+        where stuck.Length > 1 && stuck.Length == pool.Count()
+        select new PreflightCheck(Name, CheckStatus.Failed,
+            $"{pooler.ClientsWaiting} clients queue at pooler {pooler.Name}, while long transactions occupy {stuck.Length} connections; "
+            + $"the oldest is {Describe(stuck[0])}",
+            $"run Stop-PgActivity {stuck[0].Id} if its transaction may be rolled back; Get-PgActivity shows the others",
+            Reason.BlockedBySessions)
+        { Node = pool.Key.Node, Objects = [.. stuck.Select(s => s.Id)] };
+
+    private static string Describe(ServerActivity session) => $"{session}, {session.State} for {session.StateSeconds:0} s";
+}

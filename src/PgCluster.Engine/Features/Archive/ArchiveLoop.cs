@@ -1,0 +1,120 @@
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Features.Archive;
+
+/// <summary>
+/// Suspends restore_command during operations, restores it afterwards, and tracks the archive position. It runs independently of the main
+/// loop, which may be waiting for a server that needs its restore_command.
+/// </summary>
+internal sealed class ArchiveLoop(NodeContext node)
+{
+    // A standby that has just been repointed to a new primary reconnects once more, at the end of the old timeline.
+    private static readonly TimeSpan HoldWhenRunning = TimeSpan.FromSeconds(1);
+
+    // A standby that is still not streaming after this time may need WAL that only the archive has.
+    private static readonly TimeSpan HoldOtherwise = TimeSpan.FromSeconds(5);
+
+    private readonly HashSet<string> _lockKeys = new(StringComparer.Ordinal);
+    private volatile bool _isLocked;
+    private Lsn? _replayed;
+    private string? _failure;
+
+    public Task RunAsync(CancellationToken cancellationToken) => Task.WhenAll(
+        new KeyLoop(node.Store, node.Keys.Lock, isPrefix: true, node.Config.Agent.KeyRetryInterval, node.Time, _ => _isLocked = false)
+            .RunAsync(seen => OnLockAsync(seen, cancellationToken), cancellationToken),
+        RepeatAsync(cancellationToken));
+
+    /// <summary>
+    /// Suspends restore_command as soon as the cluster lock is acquired, which is well before an operation stops a server. A
+    /// restore_command that is already running cannot be cancelled.
+    /// </summary>
+    private Task OnLockAsync(StoreEvent seen, CancellationToken cancellationToken)
+    {
+        switch (seen)
+        {
+            case StoreEvent.Current current:
+                _lockKeys.Clear();
+                _lockKeys.UnionWith(current.Range.Entries.Select(entry => entry.Key));
+                break;
+            case StoreEvent.Put put:
+                _lockKeys.Add(put.Entry.Key);
+                break;
+            case StoreEvent.Delete delete:
+                _lockKeys.Remove(delete.Key);
+                break;
+        }
+
+        _isLocked = _lockKeys.Count > 0;
+        return _isLocked && IsManaged ? TryAsync(node.Server.Archive.SuspendRestoreCommandAsync, cancellationToken) : Task.CompletedTask;
+    }
+
+    private bool IsManaged =>
+        node is { WaitsFor: null, Status: { Restoring: false } status } && node.Cluster?.IsForeign(status.SystemIdentifier) != true;
+
+    private async Task RepeatAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await Task.Delay(node.Time.AlignToTick(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
+            if (IsManaged)
+            {
+                await TryAsync(ReconcileAsync, cancellationToken);
+            }
+        }
+    }
+
+    private async Task ReconcileAsync(CancellationToken cancellationToken)
+    {
+        var (status, isLocked) = (node.Status!, _isLocked);
+        var isRunning = status.State == NodeState.Running;
+
+        // A standby connects to its upstream only after it has replayed its local WAL. Until then it would ask the archive for each
+        // segment.
+        var isReplaying = !isRunning && status.ReplayLsn > _replayed;
+        _replayed = status.ReplayLsn;
+        if (!(isLocked && await node.Server.Archive.SuspendRestoreCommandAsync(cancellationToken)) && !isReplaying)
+        {
+            var hold = isLocked ? node.Config.Failover.PauseExpiry : isRunning ? HoldWhenRunning : HoldOtherwise;
+            await node.Server.Archive.ResumeRestoreCommandAsync(hold, cancellationToken);
+        }
+
+        var isPrimary = status.Role == NodeRole.Primary;
+        if (ArchiveRule.PositionFor(status, isPrimary ? status : node.LastLeaderReport?.Postgres) is { } position)
+        {
+            node.Server.Archive.RecordArchivePosition(position);
+        }
+
+        if (isPrimary && isRunning && status.Archive is not null)
+        {
+            await node.Server.Archive.WatchInheritedWalAsync(cancellationToken);
+        }
+    }
+
+    private async Task TryAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await work(cancellationToken);
+            _failure = null;
+        }
+#pragma warning disable CA1031 // This loop must survive any error, or restore_command would stay suspended.
+        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+#pragma warning restore CA1031
+        {
+            if (Interlocked.Exchange(ref _failure, e.Message) == e.Message)
+            {
+                return;
+            }
+
+            if (e is PgClusterException known)
+            {
+                node.LogFailure(known);
+            }
+            else
+            {
+                node.LogUnexpectedError(e);
+            }
+        }
+    }
+}

@@ -1,0 +1,155 @@
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>The requests about restores that an agent serves.</summary>
+internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : IBackupAgent
+{
+    public Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken) => RepositoryReader.SurveyAsync(node, cancellationToken);
+
+    public async Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken)
+    {
+        await recovery.RetryServingAsync(cancellationToken);
+        var (survey, catalog, _) = await new WalCollector(node).SurveyAsync(cancellationToken);
+        var (data, error) = await PointInTimeRecovery.SurveyCurrentAsync(node, cancellationToken);
+        var findings = data is null ? [RestoreFindings.Unknown(error)] : RestoreFindings.OfCurrent(data);
+        return survey with { Checks = [.. survey.Checks!, .. findings], Manifest = catalog.Manifest };
+    }
+
+    public Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken) => Task.FromResult(node.Backups.Wal.List());
+
+    public Task<ReadOnlyMemory<byte>> ReadWalAsync(string directory, string name, int offset, CancellationToken cancellationToken) =>
+        Task.FromResult(node.Backups.Wal.Read(directory, name, offset));
+
+    public Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken) =>
+        node.Backups.Restore.RequireVersionAsync(major, asOwnServer, cancellationToken);
+
+    public Task RemoveBackupAsync(IReadOnlyList<string> confirmed, CancellationToken cancellationToken) =>
+        new BackupExpiry(node).RemoveAsync(confirmed, cancellationToken);
+
+    public Task StartRecoveryAsync(RecoveryOrder order, CancellationToken cancellationToken) =>
+        recovery.StartAsync(order, cancellationToken);
+
+    public Task<RecoveryState?> GetRecoveryAsync(CancellationToken cancellationToken) => Task.FromResult(recovery.State);
+
+    public Task DiscardRecoveryAsync(string id, string? testError, CancellationToken cancellationToken) =>
+        recovery.DiscardAsync(id, testError, cancellationToken);
+
+    public Task<ReadOnlyMemory<byte>> ReadLostWritesAsync(string id, int offset, CancellationToken cancellationToken) =>
+        Task.FromResult(recovery.ReadLostWrites(id, offset));
+
+    public async Task<RestoreRecord> ReplaceClusterAsync(OperationToken operation, string id, CancellationToken cancellationToken)
+    {
+        RestoreRecord? record = null;
+        await recovery.ConsumeAsync(id, async copy =>
+        {
+            record = await PrepareAsync(copy, operation.Id, cancellationToken);
+            await CommitAsync(copy, record, operation, cancellationToken);
+        }, cancellationToken);
+        node.Wake();
+        return record!;
+    }
+
+    public async Task<IReadOnlyList<string>> CompleteRestoreAsync(CancellationToken cancellationToken)
+    {
+        var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+        if (state.Restore is { } restore && restore.Node == node.Self.Name && restore.IsPending(state.LastLeader))
+        {
+            throw new PgClusterException(Reason.PlanStale, $"the restored server on {restore.Node} has not started yet");
+        }
+
+        var hold = await node.Store.GetAsync(StoreKeys.BackupHold, cancellationToken);
+        List<string> removed = [];
+        if (recovery.State is { Order: { Purpose: not RecoveryPurposes.ScheduledTest } order })
+        {
+            removed.AddRange(recovery.IsIdle ? [] : [$"the temporary server of a {order.Purpose}"]);
+            await recovery.DiscardAsync(order.Id, null, cancellationToken);
+        }
+
+        try
+        {
+            await recovery.ArchiveReplacedAsync(cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            throw new PgClusterException(e.Reason, $"the replaced data has WAL that could not be archived: {e.Message}", e)
+            {
+                Remedy = $"{e.Remedy ?? "repair the repository"}; to give up that WAL, delete the directories named before-restore-ID",
+            };
+        }
+
+        removed.AddRange(node.Backups.Restore.RemoveReplaced());
+        recovery.ReportReplacedData();
+        if (RestoreHold.FromJson(hold?.Value)?.Node == node.Self.Name)
+        {
+            await RestoreHold.ReleaseAsync(node.Store, hold!, cancellationToken);
+        }
+
+        return removed;
+    }
+
+    private async Task<RestoreRecord> PrepareAsync(IRestoredCopy copy, string id, CancellationToken cancellationToken)
+    {
+        var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+        var (timeline, system) = await copy.PrepareAsync(id, cancellationToken);
+        var newest = state.Cluster?.IsForeign(system) == true && !node.OnlyReadsRepository
+            ? (await node.Backups.Repository.ReadAsync(CatalogDepth.Backups, cancellationToken)).SystemIdentifier
+            : null;
+        return new(id, node.Self.Name, timeline, system, state.Cluster?.SystemIdentifier ?? system)
+        {
+            ReplacedTimeline = state.Cluster?.IsForeign(system) == true || node.OnlyReadsRepository ? null : state.LastLeader?.Timeline,
+            Supersedes = newest == system ? null : newest,
+            CopyOf = StanzaRule.IsOnlyRead(node.Config, node.Restore) ? StanzaRule.AddressOf(node.Config) : null,
+            HadLeader = (state.Leader?.Node ?? node.Self.Name) != node.Self.Name ? true : null,
+            IsInPlace = recovery.IsInPlace ? true : null,
+            Order = recovery.State!.Order,
+        };
+    }
+
+    /// <summary>Writing <c>/cluster</c> also invalidates every election and lease acquisition that began earlier.</summary>
+    private async Task CommitAsync(IRestoredCopy copy, RestoreRecord record, OperationToken operation, CancellationToken cancellationToken)
+    {
+        var state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+        if (recovery.NextTimeline(state) > record.Timeline || state.Cluster is not { } cluster)
+        {
+            throw Stale("a failover happened during the restore");
+        }
+
+        var identity = cluster.IsForeign(record.SystemIdentifier)
+            ? cluster with
+            {
+                SystemIdentifier = record.SystemIdentifier, Replaces = cluster.SystemIdentifier,
+                MajorVersion = copy.Server.MajorVersion ?? cluster.MajorVersion,
+            }
+            : cluster;
+
+        // The record of an upgrade would apply again after a later restore of its system, and would prevent that installation.
+        StoreOperation[] obsolete = cluster.IsForeign(record.SystemIdentifier) ? [new StoreOperation.Delete(StoreKeys.Upgrade)] : [];
+        var backup = new BackupRequest(record.Id, BackupType.Full) { TakesOver = cluster.IsForeign(record.SystemIdentifier) };
+
+        // From here on the outcome may be unknown, and a committed restore needs the files.
+        copy.Keep();
+        var commit = await node.Store.CommitAsync(
+            [
+                new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), state.Unchanged(StoreKeys.Leader),
+                state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Cluster),
+            ],
+            [
+                new StoreOperation.Put(StoreKeys.Restore, record.ToJson()),
+                new StoreOperation.Put(StoreKeys.Cluster, (identity with { Incarnation = cluster.NextIncarnation }).ToJson()),
+                node.OnlyReadsRepository
+                    ? new StoreOperation.Delete(StoreKeys.BackupRequest)
+                    : new StoreOperation.Put(StoreKeys.BackupRequest, backup.ToJson()),
+                .. obsolete,
+            ],
+            CancellationToken.None);
+        if (!commit.Succeeded)
+        {
+            await node.Backups.Restore.RemoveCopyAsync(CancellationToken.None);
+            throw Stale("the cluster lock was lost, or the leader changed");
+        }
+
+        static PgClusterException Stale(string why) => new(Reason.PlanStale, $"the cluster was not replaced: {why}");
+    }
+}

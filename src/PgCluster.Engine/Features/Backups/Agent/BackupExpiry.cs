@@ -1,0 +1,137 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>
+/// The only step that removes backups and WAL. The leader writes <see cref="StoreKeys.BackupExpiry"/> and then asks the agents. A
+/// recovery appears in its agent's report and then reads that key. So at least one of the two sees the other.
+/// </summary>
+internal sealed partial class BackupExpiry(NodeContext node)
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LeaseTtl = TimeSpan.FromSeconds(30);
+
+    private (string? Term, long At, TimeSpan Delay)? _retry;
+    private string? _logged;
+
+    /// <summary>The wait is limited by the timeouts of pgBackRest's commands, and by the lease if the leader dies.</summary>
+    public static async Task WaitForEndAsync(NodeContext node, Action<string> progress, CancellationToken cancellationToken)
+    {
+        while (await node.Store.GetAsync(StoreKeys.BackupExpiry, cancellationToken) is { } running)
+        {
+            progress($"waiting until {running.Value} has removed the expired backups");
+            await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken);
+        }
+    }
+
+    /// <summary>Repeats an expiry that was held or has failed. Returns true when the repository may have changed.</summary>
+    public async Task<bool> RetryAsync(BackupRecords records, CancellationToken cancellationToken)
+    {
+        _retry = records.Hold is null && _retry?.Term == node.Lease.Term ? _retry : null;
+        return _retry is { } retry && node.Time.GetElapsedTime(retry.At) > retry.Delay && (await RunAsync(cancellationToken)).HasRun;
+    }
+
+    /// <summary>Also returns the survey that it has read, if no backup in it was due to expire.</summary>
+    public async Task<(bool HasRun, BackupSurvey? Survey)> RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await using var lease = await node.Store.GrantLeaseAsync(LeaseTtl, cancellationToken);
+            using var announced = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Lost, node.Lease.Token);
+            await AnnounceAsync(lease, announced.Token);
+            if (await FindHoldAsync(announced.Token) is { } hold)
+            {
+                // An operator also completes a restore to try another target, so the expiry then waits for the next backup.
+                _retry = hold.Kind == ExpiryHoldKind.Restore ? null : (node.Lease.Term, node.Time.GetTimestamp(), RetryInterval);
+                if (Interlocked.Exchange(ref _logged, hold.Cause) != hold.Cause)
+                {
+                    LogHeld(node.Logger, hold.Cause);
+                }
+
+                return (false, null);
+            }
+
+            var view = await RepositoryReader.ReadAsync(node, [], announced.Token);
+            var (catalog, config) = (view.Unarchived.Catalog, node.Config.Backup);
+            var kept = ExpiryRule.FullBackupsToKeep(config, catalog, node.Cluster, node.Restore, node.Time.GetUtcNow());
+            if (kept is { } count)
+            {
+                await node.Backups.Repository.ExpireAsync(catalog, count, announced.Token);
+            }
+
+            (_retry, _logged) = (null, null);
+            node.BackupWork.UpdateBackupState(state => state with { ExpiryError = null });
+            return (true, kept < catalog.FullBackupsOfAllSystems || config.HasOwnRetention ? null : view.Survey);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            _retry = (node.Lease.Term, node.Time.GetTimestamp(), BackupHealth.SurveyInterval);
+            node.BackupWork.UpdateBackupState(state => state with { ExpiryError = e.Message });
+            LogFailed(node.Logger, e.Message);
+            return (true, null);
+        }
+    }
+
+    /// <inheritdoc cref="Engine.Features.Backups.IBackupAgent.RemoveBackupAsync"/>
+    public async Task RemoveAsync(IReadOnlyList<string> confirmed, CancellationToken cancellationToken)
+    {
+        await using var lease = await node.Store.GrantLeaseAsync(LeaseTtl, cancellationToken);
+        using var announced = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Lost);
+        await AnnounceAsync(lease, announced.Token);
+        var (survey, catalog, _) = await RepositoryReader.ReadAsync(node, [], announced.Token);
+        var obstacle = node.OnlyReadsRepository || !StanzaRule.IsOwn(catalog.SystemIdentifier, node.Cluster)
+            ? "the stanza belongs to another cluster"
+            : confirmed is not [var label, ..] || !BackupChain.Removal(survey, label).Backups.SequenceEqual(confirmed)
+                ? "the backups have changed since the confirmation"
+            : ExpiryRule.FindReader(await AskAllAsync(announced.Token));
+        await (obstacle is null
+            ? node.Backups.Repository.RemoveAsync(
+                catalog, catalog.Systems.SelectMany(system => system.Backups).First(one => one.Label == confirmed[0]), announced.Token)
+            : throw new PgClusterException(Reason.PreflightFailed, $"no backup was removed, because {obstacle}"));
+    }
+
+    private async Task AnnounceAsync(IStoreLease lease, CancellationToken cancellationToken)
+    {
+        StoreOperation[] put = [new StoreOperation.Put(StoreKeys.BackupExpiry, node.Self.Name, lease)];
+        while (!(await node.Store.CommitAsync([new StoreCondition.Absent(StoreKeys.BackupExpiry)], put, cancellationToken)).Succeeded)
+        {
+            await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken);
+        }
+    }
+
+    private Task<RepositoryUser[]> AskAllAsync(CancellationToken cancellationToken) =>
+        Task.WhenAll(node.Config.Nodes.Select(member => AskAsync(member.Name, cancellationToken)));
+
+    private async Task<ExpiryHold?> FindHoldAsync(CancellationToken cancellationToken)
+    {
+        var nodes = await AskAllAsync(cancellationToken);
+        return ExpiryRule.FindHold((await BackupRecords.ReadAsync(node.Store, cancellationToken)).Hold, nodes);
+    }
+
+    /// <summary>A report in etcd may be older than the start of a recovery.</summary>
+    private async Task<RepositoryUser> AskAsync(string name, CancellationToken cancellationToken)
+    {
+        if (name == node.Self.Name)
+        {
+            return new(name, node.BackupState, node.Jobs.Current?.Info);
+        }
+
+        using var limit = new TimeLimit(node.Config.Failover.HealthCheckTimeout, node.Time, cancellationToken);
+        try
+        {
+            var report = await node.Peers.Node(name).GetStatusAsync(limit.Token);
+            return new(name, report.Backup, report.Job);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return new(name, null, null);
+        }
+    }
+
+    [LoggerMessage(2505, LogLevel.Information, "No backup expires, because {Cause}")]
+    private static partial void LogHeld(ILogger logger, string cause);
+
+    [LoggerMessage(2506, LogLevel.Warning, "Could not remove the expired backups: {Error}")]
+    private static partial void LogFailed(ILogger logger, string error);
+}

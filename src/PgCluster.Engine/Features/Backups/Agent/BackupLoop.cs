@@ -1,0 +1,157 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>
+/// Keeps the node ready to archive, and runs the backups and test restores that are due. It is independent of the main loop and takes no
+/// lock, so no backup can delay a failover.
+/// </summary>
+internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery)
+{
+    private const string OtherOwnerRemedy =
+        "for a copy, set backup.read_only or backup.stanza; if that cluster no longer runs, use Backup-PgCluster -TakeOver";
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
+
+    private readonly LeaderBackups _leader = new(node);
+    private (int Postmaster, long At) _checked;
+    private (RestoreRecord? Restore, long? FailedAt) _archived;
+    private long _testStartedAt;
+    private string? _logged;
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        while (node.Config.Backup.IsEnabled)
+        {
+            await Task.Delay(node.Time.AlignToTick(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
+            await TryRoundAsync(cancellationToken);
+        }
+    }
+
+    private async Task TryRoundAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            // The disk remembers an unfinished restore that etcd has lost, or that version 0.2.0 began.
+            if (node.BackupState.HasReplacedData != false || node.Restore is not null)
+            {
+                recovery.ReportReplacedData();
+            }
+
+            // After an interrupted restore in place, the node's base backup needs the space.
+            await (node.Status is { HalfRewound: true } ? recovery.RemoveLeftoversAsync(cancellationToken) : Task.CompletedTask);
+            if (node is { WaitsFor: null, Jobs.Current: null, Cluster: not null, Status: { State: NodeState.Running } server }
+                && !server.Restoring && node.Lineage.Includes(server))
+            {
+                await RoundAsync(server, cancellationToken);
+                _logged = null;
+            }
+        }
+        catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum)
+        {
+            node.LogFailure(e);
+        }
+#pragma warning disable CA1031 // This loop must survive any error, or no backup would be taken again.
+        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+#pragma warning restore CA1031
+        {
+            if (Interlocked.Exchange(ref _logged, e.Message) != e.Message)
+            {
+                LogFailed(node.Logger, e.Message);
+            }
+        }
+    }
+
+    private async Task RoundAsync(PostgresStatus server, CancellationToken cancellationToken)
+    {
+        var records = await BackupRecords.ReadAsync(node.Store, cancellationToken);
+        node.BackupWork.BackupStatus = records.Status;
+        var interval = node.BackupState is { Problem: null, OtherOwner: null } ? BackupHealth.SurveyInterval : RetryInterval;
+        var isDue = _checked.Postmaster != server.PostmasterPid || node.Time.GetElapsedTime(_checked.At) > interval;
+        if (isDue || (records.Request is not null && server.Role == NodeRole.Primary))
+        {
+            await recovery.RemoveLeftoversAsync(cancellationToken);
+            var problem = await FindProblemAsync(server, records, isDue || interval == RetryInterval, cancellationToken);
+
+            // A rejoin or a failover can disturb the check, so the next round confirms a new problem.
+            _checked = problem is not null && node.BackupState.Problem is null ? default : (server.PostmasterPid, node.Time.GetTimestamp());
+            node.BackupWork.UpdateBackupState(state => state with { Problem = problem });
+        }
+
+        if (node.OnlyReadsRepository)
+        {
+            return;
+        }
+
+        await ArchiveReplacedAsync(cancellationToken);
+        if (server.Role == NodeRole.Primary && node.Lease.IsHeld)
+        {
+            await _leader.RunAsync(server, records, cancellationToken);
+        }
+
+        if (BackupSchedule.IsTestDue(node.Config.Backup, records, node.Time.GetUtcNow()) && recovery.IsIdle
+            && (_testStartedAt == 0 || node.Time.GetElapsedTime(_testStartedAt) > RetryInterval)
+            && BackupSchedule.TesterOf(await node.Store.GetReportsAsync(cancellationToken)) == node.Self.Name)
+        {
+            _testStartedAt = node.Time.GetTimestamp();
+            await recovery.StartAsync(new(Guid.NewGuid().ToString("n"), RecoveryPurposes.ScheduledTest), cancellationToken);
+        }
+    }
+
+    /// <summary>A failure is retried, but does not prevent the backups.</summary>
+    private async Task ArchiveReplacedAsync(CancellationToken cancellationToken)
+    {
+        if (_archived.Restore != node.Restore || (_archived.FailedAt is { } at && node.Time.GetElapsedTime(at) > RetryInterval))
+        {
+            try
+            {
+                _archived = (node.Restore, null);
+                await recovery.ArchiveReplacedAsync(cancellationToken);
+            }
+            catch (PgClusterException e)
+            {
+                _archived.FailedAt = node.Time.GetTimestamp();
+                LogNotArchived(node.Logger, e.Message);
+            }
+        }
+    }
+
+    /// <summary>A standby also reads the repository, because it must be able to archive after its promotion.</summary>
+    private async Task<string?> FindProblemAsync(
+        PostgresStatus server, BackupRecords records, bool readsRepository, CancellationToken cancellationToken)
+    {
+        if (StanzaRule.IsOnlyRead(node.Config, node.Restore) && !node.Config.Backup.ReadOnly)
+        {
+            return $"the cluster is a copy, and the stanza {node.Restore?.CopyOf} is the original's; set backup.read_only or backup.stanza";
+        }
+
+        try
+        {
+            var catalog = readsRepository && !node.Config.Backup.ReadOnly
+                ? await node.Backups.Repository.ReadAsync(CatalogDepth.Backups, cancellationToken)
+                : null;
+            var owner = records.Request is { TakesOver: true } ? null : catalog?.Owner;
+            var isOwn = await new StanzaNotes(node).VerifyOwnerAsync(catalog?.SystemIdentifier, owner, cancellationToken);
+            var problem = await node.Backups.Repository.ConfigureServerAsync(!isOwn, cancellationToken);
+            if (!isOwn)
+            {
+                return $"the stanza belongs to the cluster at {node.BackupState.OtherOwner}; {problem ?? OtherOwnerRemedy}";
+            }
+
+            return problem ?? (server.Role == NodeRole.Standby && records.Status?.Newest is not null && catalog is { Backups.Count: 0 }
+                ? "its repository lacks the backups that the leader sees; all nodes must share one repository"
+                : null);
+        }
+        catch (PgClusterException e)
+        {
+            return e.Message;
+        }
+    }
+
+    [LoggerMessage(2500, LogLevel.Warning, "Could not run the backup schedule: {Error}")]
+    private static partial void LogFailed(ILogger logger, string error);
+
+    [LoggerMessage(2508, LogLevel.Warning, "Could not archive the WAL from before the restore: {Error}")]
+    private static partial void LogNotArchived(ILogger logger, string error);
+}

@@ -1,0 +1,49 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>The backup that this node is taking. The backup loop of the next supervisor joins it instead of starting another.</summary>
+internal sealed class BackupRun(BackupWork work)
+{
+    private BackgroundWork _running = BackgroundWork.None;
+    private string? _requestId;
+
+    /// <param name="requestId">Null for a scheduled backup.</param>
+    /// <param name="cancellationToken">Also cancels the backup, unless the supervisor is only being replaced.</param>
+    public async Task RunAsync(BackupType type, string? requestId, bool isExtra, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (_running.Ended.IsCompleted || _requestId != requestId)
+            {
+                await _running.Ended.WaitAsync(cancellationToken);
+                _requestId = requestId;
+                _running = BackgroundWork.Start(token => BackUpAsync(type, isExtra, token));
+            }
+
+            await _running.CompleteAsync().WaitAsync(cancellationToken);
+        }
+        catch (OperationCanceledException) when (!work.Node.MembersHaveChanged)
+        {
+            await CancelAsync();
+            throw;
+        }
+    }
+
+    public Task CancelAsync() => _running.CancelAsync();
+
+    private async Task BackUpAsync(BackupType type, bool isExtra, CancellationToken cancellationToken)
+    {
+        try
+        {
+            Report(0);
+            await work.Node.Backups.Repository.BackUpAsync(type, _requestId, isExtra, percent => Report(percent), cancellationToken);
+        }
+        finally
+        {
+            Report(null);
+        }
+
+        void Report(int? percent) => work.UpdateBackupState(state => state with { Percent = percent });
+    }
+}

@@ -1,0 +1,172 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>The leader's duties: it creates the stanza, takes the backups, and publishes the state of the repository.</summary>
+internal sealed partial class LeaderBackups(NodeContext node)
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
+
+    private readonly BackupExpiry _expiry = new(node);
+    private readonly StanzaNotes _notes = new(node);
+    private (BackupSurvey? Survey, string? Term, string? System, long At) _last;
+
+    public async Task RunAsync(PostgresStatus server, BackupRecords records, CancellationToken cancellationToken)
+    {
+        var (term, request) = (node.Lease.Term, records.Request);
+        var interval = records.Status is { Error: null, Gaps: null or [] } ? BackupHealth.SurveyInterval : RetryInterval;
+        var hasExpired = await _expiry.RetryAsync(records, cancellationToken);
+        if (!hasExpired && request is null && Due(records.Status) is null
+            && _last.Term == term && _last.System == server.SystemIdentifier && node.Time.GetElapsedTime(_last.At) < interval)
+        {
+            await (_notes.IsDue ? _notes.UpdateAsync(_last.Survey, isFresh: false, cancellationToken) : Task.CompletedTask);
+            return;
+        }
+
+        using var leading = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, node.Lease.Token);
+        await (request is { TakesOver: true } ? _notes.TakeOverAsync(leading.Token) : Task.CompletedTask);
+        var status = await SurveyAsync(server, records.Status, request is not null, leading.Token);
+        if (!await _notes.VerifyOwnerAsync(_last.Survey?.SystemIdentifier, _last.Survey?.Owner, leading.Token))
+        {
+            var refusal = request is null ? null : new BackupFailure(node.Time.GetUtcNow(), "another cluster owns the stanza", request.Id);
+            await PublishAsync(status with { Failure = refusal }, request, leading.Token);
+            return;
+        }
+
+        var isTaken = request is not null && _last.Survey?.Backups.Any(backup => backup.RequestId == request.Id) == true;
+        if (!isTaken && (request?.Type ?? Due(status)) is { } type)
+        {
+            await PublishAsync(status, null, leading.Token);
+            var isExtra = _last.Survey is { } survey && ExpiryRule.IsExtra(records, node.Restore, node.Cluster, survey);
+            var error = status.Error ?? node.BackupState.Problem ?? await BackUpAsync(type, request, isExtra, leading.Token);
+            if (error is not null && !await StillServesAsync(server, leading.Token))
+            {
+                // The request stays, and the next leader takes the backup.
+                return;
+            }
+
+            var current = error is null && !isExtra ? (await _expiry.RunAsync(leading.Token)).Survey : null;
+            status = error is null
+                ? await SurveyAsync(server, status, isRequested: false, leading.Token, current) with { Failure = null }
+                : status with { Failure = new(node.Time.GetUtcNow(), error, request?.Id) };
+        }
+
+        await _notes.UpdateAsync(_last.Survey, isFresh: true, leading.Token);
+        await PublishAsync(status, request, leading.Token);
+    }
+
+    private BackupType? Due(BackupStatus? status) => _last.Survey is { } survey && status?.Error is null && node.BackupState.Problem is null
+        ? BackupSchedule.DueBackup(node.Config.Backup, survey, status?.Failure, node.Time.GetUtcNow())
+        : null;
+
+    /// <param name="isRequested">True when an operator has asked for a backup, which permits a new stanza in place of a lost one.</param>
+    /// <param name="current">A survey that has just been read; null to read one.</param>
+    private async Task<BackupStatus> SurveyAsync(
+        PostgresStatus server, BackupStatus? before, bool isRequested, CancellationToken cancellationToken, BackupSurvey? current = null)
+    {
+        _last = (null, node.Lease.Term, server.SystemIdentifier, node.Time.GetTimestamp());
+        try
+        {
+            var survey = current ?? await RepositoryReader.SurveyAsync(node, cancellationToken);
+            var isUpgrade = StanzaRule.MayUpgrade(survey, node.Cluster, server)
+                || StanzaRule.MayReturn(survey, node.Cluster, node.Restore, server);
+            if (isUpgrade || (survey.HasNewRepository && StanzaRule.IsOwn(survey.SystemIdentifier, node.Cluster))
+                || (survey.SystemIdentifier is null && (isRequested || before?.FirstBackupAt is null)))
+            {
+                // After the change, the stanza refuses the WAL of the version that a restore has replaced.
+                await (isUpgrade ? node.BackupWork.Recovery.ArchiveReplacedAsync(cancellationToken) : Task.CompletedTask)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await node.Backups.Repository.CreateStanzaAsync(isUpgrade, cancellationToken);
+                survey = await RepositoryReader.SurveyAsync(node, cancellationToken);
+            }
+
+            _last.Survey = survey;
+            return BackupHealth.Surveyed(before, survey, server.SystemIdentifier, node.Time.GetUtcNow(), server.ServerVersion);
+        }
+        catch (Exception e) when (e is not OperationCanceledException)
+        {
+            return (before ?? new(default)) with { SurveyedAt = node.Time.GetUtcNow(), Error = e.Message };
+        }
+    }
+
+    /// <summary>Returns the error; null when the backup succeeded.</summary>
+    private async Task<string?> BackUpAsync(BackupType type, BackupRequest? request, bool isExtra, CancellationToken cancellationToken)
+    {
+        using var wanted = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var watching = WatchAsync(request, wanted);
+        try
+        {
+            LogStarted(node.Logger, type);
+            await node.BackupWork.Backup.RunAsync(type, request?.Id, isExtra, wanted.Token);
+            LogFinished(node.Logger, type);
+            return null;
+        }
+        catch (Exception e) when (e is not OperationCanceledException)
+        {
+            LogFailed(node.Logger, type, e.Message);
+            return e.Message;
+        }
+        finally
+        {
+            await wanted.CancelAsync();
+            await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Cancels a backup whose request was withdrawn. Keeps the status current, because a backup may take hours.</summary>
+    private async Task WatchAsync(BackupRequest? request, CancellationTokenSource wanted)
+    {
+        while (true)
+        {
+            await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, wanted.Token);
+            try
+            {
+                var records = await BackupRecords.ReadAsync(node.Store, wanted.Token);
+                if (request is not null && records.Request?.Id != request.Id)
+                {
+                    await wanted.CancelAsync();
+                }
+                else if (node.Time.GetElapsedTime(_last.At) > BackupHealth.SurveyInterval)
+                {
+                    await PublishAsync(await SurveyAsync(node.Status!, records.Status, false, wanted.Token), null, wanted.Token);
+                }
+            }
+            catch (PgClusterException)
+            {
+                // A backup does not need etcd.
+            }
+        }
+    }
+
+    /// <summary>False when the backup failed because the server stopped. The main loop needs a moment to notice that.</summary>
+    private async Task<bool> StillServesAsync(PostgresStatus server, CancellationToken cancellationToken)
+    {
+        await Task.Delay(node.Config.Agent.ProbeInterval * 2, node.Time, cancellationToken);
+        return node.Status is { State: NodeState.Running } now && now.PostmasterPid == server.PostmasterPid;
+    }
+
+    /// <param name="answered">The request to delete; null for none.</param>
+    private async Task PublishAsync(BackupStatus status, BackupRequest? answered, CancellationToken cancellationToken)
+    {
+        if (node.Lease.Holding is { } holding)
+        {
+            await node.Store.CommitAsync([holding], [new StoreOperation.Put(StoreKeys.BackupStatus, status.ToJson())], cancellationToken);
+            if (answered is not null)
+            {
+                await node.Store.CommitAsync(
+                    [holding, new StoreCondition.ValueIs(StoreKeys.BackupRequest, answered.ToJson())],
+                    [new StoreOperation.Delete(StoreKeys.BackupRequest)], cancellationToken);
+            }
+        }
+    }
+
+    [LoggerMessage(2501, LogLevel.Information, "Starting a backup of type {Type}")]
+    private static partial void LogStarted(ILogger logger, BackupType type);
+
+    [LoggerMessage(2502, LogLevel.Information, "The backup of type {Type} is complete")]
+    private static partial void LogFinished(ILogger logger, BackupType type);
+
+    [LoggerMessage(2503, LogLevel.Error, "The backup of type {Type} failed: {Error}")]
+    private static partial void LogFailed(ILogger logger, BackupType type, string error);
+}

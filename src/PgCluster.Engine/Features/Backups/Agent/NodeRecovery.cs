@@ -1,0 +1,331 @@
+using System.Text.Json;
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>
+/// Runs one recovery into a temporary server at a time. Only a restore in place touches the node's own server.
+/// </summary>
+#pragma warning disable CA1001 // Its semaphores have no handles.
+internal sealed partial class NodeRecovery(BackupWork owner)
+#pragma warning restore CA1001
+{
+    private const int PageBytes = 1 << 20;
+
+    private readonly SemaphoreSlim _gate = new(1, 1);
+    private readonly SemaphoreSlim _archiving = new(1, 1);
+    private BackgroundWork _running = BackgroundWork.None;
+    private volatile RecoveryState? _state;
+    private IRestoredCopy? _copy;
+    private volatile byte[]? _lostWrites;
+    private bool _isClosed;
+    private bool _hasRemovedLeftovers;
+
+    public RecoveryState? State => _state;
+
+    public bool IsIdle => _state is null or { Progress: null, Server: null };
+
+    public bool IsInPlace => _state is { Order.IsInPlace: true } && !IsIdle;
+
+    private NodeContext Node => owner.Node;
+
+    public Task StartAsync(RecoveryOrder order, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
+    {
+        var busy = _isClosed ? "is stopping"
+            : Node.Jobs.Current is { Info.Kind: JobKinds.Restore } job ? $"is busy with a {job.Info}"
+            : await IsCopyNeededAsync(order, cancellationToken) ? "has not installed the restored data yet"
+            : _state is { IsUnfinished: true } ? $"has an unfinished {_state.Order.Purpose}"
+            : null;
+        if (busy is not null)
+        {
+            throw new PgClusterException(Reason.LockHeld, $"the agent of {Node.Self.Name} {busy}")
+            {
+                Target = Node.Self.Name, Remedy = "wait for it, or run Complete-PgClusterRestore -SideServer to cancel it",
+            };
+        }
+
+        await EndAsync();
+        (_state, _hasRemovedLeftovers) = (new(order, "reading the repository"), true);
+        owner.UpdateBackupState(state => state with { Recovery = order.Purpose });
+        _running = BackgroundWork.Start(token => Task.Run(() => RunAsync(order, token), CancellationToken.None));
+    }, cancellationToken);
+
+    /// <inheritdoc cref="IBackupAgent.DiscardRecoveryAsync"/>
+    public Task DiscardAsync(string id, string? testError, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
+    {
+        if (_state?.Order.Id == id)
+        {
+            await EndAsync();
+            await (_state.Order.Purpose == RecoveryPurposes.StandbyCopy ? RemoveFilesAsync() : Task.CompletedTask);
+            if (testError is not null && _state.Test is { } test)
+            {
+                await RecordAsync(test with { Error = testError }, cancellationToken);
+            }
+        }
+    }, cancellationToken);
+
+    /// <inheritdoc cref="IBackupAgent.ReadLostWritesAsync"/>
+    public ReadOnlyMemory<byte> ReadLostWrites(string id, int offset) =>
+        _lostWrites is { } json && _state?.Order.Id == id && offset >= 0 && offset <= json.Length
+            ? json.AsMemory(offset, Math.Min(PageBytes, json.Length - offset))
+            : throw new PgClusterException(Reason.PlanStale, $"{Node.Self.Name} no longer has the result of the search");
+
+    /// <summary>Tries the side server of a restore again, because an operator may have corrected its host since.</summary>
+    public Task RetryServingAsync(CancellationToken cancellationToken) => _state?.Server is null ? Task.CompletedTask : ExclusivelyAsync(
+        async () =>
+        {
+            if (_state is { Server: not null, Order.Purpose: RecoveryPurposes.Restore })
+            {
+                await PointInTimeRecovery.TryServingAsync(Node, _copy!, cancellationToken);
+                ReportFinished();
+            }
+        },
+        cancellationToken);
+
+    /// <summary>Passes the side server of a restore to <paramref name="use"/>, and disposes it afterwards.</summary>
+    public Task ConsumeAsync(string id, Func<IRestoredCopy, Task> use, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
+    {
+        if (_state is not { Server: not null, Order.Purpose: RecoveryPurposes.Restore } state || state.Order.Id != id)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{Node.Self.Name} no longer has the restored server");
+        }
+
+        try
+        {
+            await use(_copy!);
+        }
+        finally
+        {
+            await EndAsync();
+        }
+    }, cancellationToken);
+
+    /// <summary>Removes the copy that an earlier agent has left, unless a restore still needs it.</summary>
+    public Task RemoveLeftoversAsync(CancellationToken cancellationToken) =>
+        _hasRemovedLeftovers ? Task.CompletedTask : ExclusivelyAsync(async () =>
+    {
+        if (!_hasRemovedLeftovers && !await IsCopyNeededAsync(null, cancellationToken))
+        {
+            await Node.Backups.Restore.RemoveCopyAsync(cancellationToken);
+            _hasRemovedLeftovers = true;
+        }
+    }, cancellationToken);
+
+    /// <summary>Two pushes of one segment at a time would write the same temporary file.</summary>
+    public Task ArchiveReplacedAsync(CancellationToken cancellationToken) =>
+        ExclusivelyAsync(_archiving, () => new WalCollector(Node).ArchiveReplacedAsync(cancellationToken), cancellationToken);
+
+    public void ReportReplacedData() =>
+        owner.UpdateBackupState(state => state with { HasReplacedData = Node.Backups.Restore.HasReplaced() });
+
+    /// <summary>A timeline above all that the cluster has had.</summary>
+    public int NextTimeline(ClusterState state) =>
+        LastLeader.NextTimeline(Math.Max(Node.Status?.Timeline ?? 0, state.Restore?.Timeline ?? 0), state.LastLeader);
+
+    public NodeMemory AddTo(NodeMemory memory) => memory with { Recovery = _state, SideServer = _copy?.Describe() };
+
+    /// <summary>Adopts the result and the side server of the previous agent process.</summary>
+    public void ContinueFrom(NodeMemory memory)
+    {
+        if (_state is null && memory.Recovery is { Progress: null } inherited && Node.Config.Backup.IsEnabled)
+        {
+            _copy = memory.SideServer is { } record ? Node.Backups.Restore.Adopt(record) : null;
+            (_state, _hasRemovedLeftovers) = (inherited, _copy is not null);
+            ReportFinished();
+        }
+    }
+
+    /// <summary>Leaves the side server to the successor, which has adopted it.</summary>
+    public void Disown() => (_state, _copy) = (null, null);
+
+    /// <summary>Cancels a recovery that is still running.</summary>
+    public Task CancelAsync() => ExclusivelyAsync(() => _state?.Progress is null ? Task.CompletedTask : EndAsync(), CancellationToken.None);
+
+    public Task CloseAsync() => ExclusivelyAsync(() =>
+    {
+        _isClosed = true;
+        return EndAsync();
+    }, CancellationToken.None);
+
+    /// <summary>
+    /// All recoveries use one directory, which holds the cluster's only current data from the commit of a restore until its installation.
+    /// Only another restore may replace that data, and only after the installation has failed or ended.
+    /// </summary>
+    private async Task<bool> IsCopyNeededAsync(RecoveryOrder? order, CancellationToken cancellationToken)
+    {
+        var state = await Node.ReadStateAsync(cancellationToken);
+        return state.Restore is { } restore && restore.Node == Node.Self.Name && restore.IsPending(state.LastLeader)
+            && (order?.Purpose != RecoveryPurposes.Restore
+                || (Node.Rejoin.LastFailure is null && Node.Status?.Timeline != restore.Timeline));
+    }
+
+    private async Task RunAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await HoldExpiryAsync(order, cancellationToken);
+            await Node.Backups.Restore.RemoveCopyAsync(cancellationToken);
+            var recovery = new PointInTimeRecovery(owner, order, Report, cancellationToken);
+            await (order.Purpose switch
+            {
+                RecoveryPurposes.Restore => RestoreAsync(recovery),
+                RecoveryPurposes.StandbyCopy => Node.Backups.Restore.CopySideServerAsync(
+                    order.Id, Node.UpstreamOf(order.Source!.Node), order.Source, Report, cancellationToken),
+                RecoveryPurposes.LostWrites => FindLostWritesAsync(recovery, order, cancellationToken),
+                RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest =>
+                    TestAsync(recovery, order, cancellationToken),
+                _ => throw new PgClusterException(
+                    Reason.NotSupportedHere, $"the agent of {Node.Self.Name} is too old for a {order.Purpose}"),
+            });
+            ReportFinished();
+        }
+#pragma warning disable CA1031 // Any error must end the recovery, or its caller would wait forever.
+        catch (Exception e)
+#pragma warning restore CA1031
+        {
+            var error = e as PgClusterException ?? (e is OperationCanceledException
+                ? new(Reason.Cancelled, $"the {order.Purpose} was cancelled")
+                : new(Reason.RestoreFailed, $"the {order.Purpose} on {Node.Self.Name} failed: {e.Message}"));
+            LogFailed(Node.Logger, order.Purpose, error.Message);
+            await RemoveFilesAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _state = _state! with { Progress = null, Error = error.Message, ErrorReason = error.Reason, Remedy = error.Remedy };
+        }
+    }
+
+    private async Task HoldExpiryAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        if (order.Purpose == RecoveryPurposes.Restore && !Node.OnlyReadsRepository)
+        {
+            await RestoreHold.PlaceAsync(Node.Store, Node.Self.Name, Node.Time.GetUtcNow(), cancellationToken);
+        }
+
+        try
+        {
+            await BackupExpiry.WaitForEndAsync(Node, Report, cancellationToken);
+        }
+        catch (PgClusterException) when (order.Purpose != RecoveryPurposes.Restore)
+        {
+            // These recoveries can continue without etcd. The node's report prevents any further expiry.
+        }
+    }
+
+    private async Task RestoreAsync(PointInTimeRecovery recovery) => _copy = await recovery.RestoreAsync();
+
+    private async Task TestAsync(PointInTimeRecovery recovery, RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        var view = (await recovery.SurveyAsync()).For(order);
+        var survey = view.Survey;
+        var choice = BackupChoice.For(order, survey);
+        var (startedAt, began) = Node.History.Now;
+        var result =
+            new BackupTestResult { Label = choice.Backup.Label, Node = Node.Self.Name, StartedAt = startedAt, Bytes = choice.Bytes };
+        try
+        {
+            _copy = await recovery.RecoverAsync(view, timeline: 0);
+            result =
+                result with { RecoveredLsn = _copy.Server.RecoveredLsn, RecoverySeconds = Node.Time.GetElapsedTime(began).TotalSeconds };
+            Report("running pg_amcheck");
+            await _copy.CheckAsync(cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            LogFailed(Node.Logger, order.Purpose, e.Message);
+            result = result with { Error = e.Message };
+        }
+
+        if (!result.Passed || order.Purpose != RecoveryPurposes.ScriptedTest)
+        {
+            await RemoveFilesAsync();
+        }
+
+        // An old backup that passes says nothing about the one that a restore would use.
+        _state = _state! with { Test = result };
+        if (!result.Passed || order.Label is null || (!survey.IsFormer && order.Label == survey.Backups[^1].Label))
+        {
+            await RecordAsync(result, cancellationToken);
+        }
+    }
+
+    private async Task FindLostWritesAsync(PointInTimeRecovery recovery, RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        var replaced = order.LossTimeline == Node.Restore?.Timeline ? Node.Restore?.ReplacedTimeline : null;
+        await (replaced is null ? Task.CompletedTask : ArchiveReplacedAsync(cancellationToken));
+        var view = await recovery.SurveyAsync();
+        var loss = new LossEvent(order.LossTimeline, Node.Restore?.Timeline)
+        {
+            Archived = replaced is null ? null : view.SpanOf(BackupChoice.For(order with { Timeline = replaced }, view.Survey)),
+        };
+        var writes = await Node.Backups.Restore.FindLostWritesAsync(loss, BackupBeforeAsync, Report, cancellationToken);
+        await RemoveFilesAsync();
+        _lostWrites = JsonSerializer.SerializeToUtf8Bytes(writes, EngineJson.Default.LostWrites);
+
+        async Task<ClusterBackup> BackupBeforeAsync(Lsn fork)
+        {
+            // The discarded WAL has the segment of the fork, so the archive need not have it yet.
+            var backup = BackupChoice.For(order with { Lsn = fork }, view.Survey with { IsLive = true }).Backup;
+            return await Node.Backups.Repository.FindNewTablespaceAsync(backup.Label, cancellationToken) is { } location
+                ? throw new PgClusterException(Reason.PreflightFailed, $"the tablespace in {location} is newer than backup {backup.Label}")
+                : backup;
+        }
+    }
+
+    private Task<long> RecordAsync(BackupTestResult result, CancellationToken cancellationToken) => Node.Store.PutAsync(
+        StoreKeys.BackupTest, JsonSerializer.Serialize(result, EngineJson.Default.BackupTestResult), null, cancellationToken);
+
+    private void Report(string progress) => _state = _state! with { Progress = progress };
+
+    private void ReportFinished()
+    {
+        owner.UpdateBackupState(
+            state => state with { SideServerPort = _copy?.Server.Port, Recovery = _copy is null ? null : _state!.Order.Purpose });
+        _state = _state! with { Progress = null, Server = _copy?.Server };
+    }
+
+    private async Task EndAsync()
+    {
+        await _running.CancelAsync();
+        _lostWrites = null;
+        try
+        {
+            await DisposeCopyAsync();
+        }
+        finally
+        {
+            _state = _state is null ? null : _state with { Server = null };
+        }
+    }
+
+    private async Task RemoveFilesAsync()
+    {
+        await DisposeCopyAsync();
+        await Node.Backups.Restore.RemoveCopyAsync(CancellationToken.None);
+    }
+
+    private async Task DisposeCopyAsync()
+    {
+        owner.UpdateBackupState(state => state with { SideServerPort = null, Recovery = null });
+        if (Interlocked.Exchange(ref _copy, null) is { } copy)
+        {
+            await copy.DisposeAsync();
+        }
+    }
+
+    private Task ExclusivelyAsync(Func<Task> work, CancellationToken cancellationToken) => ExclusivelyAsync(_gate, work, cancellationToken);
+
+    private static async Task ExclusivelyAsync(SemaphoreSlim gate, Func<Task> work, CancellationToken cancellationToken)
+    {
+        await gate.WaitAsync(cancellationToken);
+        try
+        {
+            await work();
+        }
+        finally
+        {
+            gate.Release();
+        }
+    }
+
+    [LoggerMessage(2504, LogLevel.Error, "The {Purpose} failed: {Error}")]
+    private static partial void LogFailed(ILogger logger, string purpose, string error);
+}

@@ -1,0 +1,197 @@
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>The steps from an order to a temporary server with the data of its target.</summary>
+internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order, Action<string> report, CancellationToken cancellationToken)
+{
+    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(15);
+
+    private DateTimeOffset? _reachedAt;
+    private bool _endsEarly;
+
+    private NodeContext Node => owner.Node;
+
+    private IServerRestore Restore => Node.Backups.Restore;
+
+    /// <summary>Surveys the node's own server, or returns why it cannot.</summary>
+    public static async Task<(DataSurvey? Data, string Error)> SurveyCurrentAsync(NodeContext node, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(SurveyTimeout, node.Time, cancellationToken);
+        try
+        {
+            return node.Status is { PostmasterPid: > 0 }
+                ? (await node.Backups.Restore.SurveyDataAsync(limit.Token), "")
+                : (null, $"PostgreSQL on {node.Self.Name} is not running");
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return (null, limit.IsOver ? "the search timed out" : e.Message);
+        }
+    }
+
+    /// <summary>Tries the restored server as an application would, and replaces the checks that follow from that.</summary>
+    public static async Task TryServingAsync(NodeContext node, IRestoredCopy copy, CancellationToken cancellationToken)
+    {
+        var data = await copy.TryServingAsync(cancellationToken);
+        var own = node.Serving.TryAsync(node, data.Faults.Count > 0 ? TrialScope.All : TrialScope.None, cancellationToken);
+        await ((Task)own).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var checks = RestoreFindings.WithTrial(copy.Server.Checks, data, own.IsCompletedSuccessfully ? await own : null);
+        copy.Server = copy.Server with { Checks = [.. checks] };
+    }
+
+    /// <summary>A test proves the repository, so it uses no other WAL.</summary>
+    public async Task<RepositoryView> SurveyAsync()
+    {
+        var view = order.Purpose == RecoveryPurposes.Restore
+            ? await new WalCollector(Node).SurveyAsync(cancellationToken)
+            : await RepositoryReader.ReadAsync(Node, [], cancellationToken);
+        var system = SystemChoice.Of(order, view.Survey);
+        if (StanzaRule.VersionMismatch(system, Node.Self.Name, Node.Status?.ServerVersion) is { } mismatch && !view.Survey.KnowsCluster)
+        {
+            throw new PgClusterException(Reason.PreflightFailed, mismatch) { Remedy = "use a cluster with the same major version" };
+        }
+
+        await (system.IsFormer ? Restore.RequireVersionAsync(system.MajorVersion, false, cancellationToken) : Task.CompletedTask);
+        return view;
+    }
+
+    /// <summary>Recovers and examines a server that may replace the cluster.</summary>
+    public async Task<IRestoredCopy> RestoreAsync()
+    {
+        if (Node.Status is { Role: NodeRole.Primary, State: NodeState.Running, ArchiverFailing: false } && !Node.OnlyReadsRepository)
+        {
+            // If this fails, the segment is collected from pg_wal.
+            await Node.Backups.Repository.ArchiveCurrentWalAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        var timeline = owner.Recovery.NextTimeline(await ClusterState.ReadAsync(Node.Store, Node.Config, cancellationToken));
+        var (view, current) = (await SurveyAsync(), (await SurveyCurrentAsync(Node, cancellationToken)).Data);
+        var system = view.For(order);
+        var copy = await RecoverAsync(system, Math.Max(system.Survey.NewestTimeline + 1, timeline));
+        try
+        {
+            report("examining the restored data");
+            PreflightCheck[] checks =
+                [.. RestoreFindings.OfRestored(await copy.ExamineAsync(cancellationToken), current), .. await CheckSourceAsync(view)];
+            copy.Server = copy.Server with { Checks = checks };
+            await TryServingAsync(Node, copy, cancellationToken);
+            return copy;
+        }
+        catch
+        {
+            await copy.DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <param name="timeline">The lowest number that the new timeline may have.</param>
+    public async Task<IRestoredCopy> RecoverAsync(RepositoryView view, int timeline)
+    {
+        var choice = BackupChoice.For(order, view.Survey);
+        var span = view.SpanOf(choice);
+        report("collecting the WAL that is not archived");
+        await new WalCollector(Node).CollectAsync(view.Unarchived, [.. view.Unarchived.Within(span)], cancellationToken);
+        var target = await FindTargetAsync(Search(span, span with { Begin = Lsn.Parse(choice.Backup.StopLsn) }), choice.Range, view.Survey);
+        choice = order.RestorePoint is null ? choice : BackupChoice.For(order with { RestorePoint = null, Lsn = target.Lsn }, view.Survey);
+        await RefuseNewTablespaceAsync(view, choice, target.Lsn);
+        await Restore.ReserveAsync(choice.Backup, order.IsInPlace, cancellationToken);
+        await (order.IsInPlace ? TakeOwnFilesAsync() : Task.CompletedTask);
+        var copy = await Restore.RecoverAsync(new(order.Purpose, choice.Backup, target, timeline), report, cancellationToken);
+        copy.Server = copy.Server with { ReachedAt = _reachedAt ?? new[] { copy.Server.LastCommitAt, choice.Backup.FinishedAt }.Max() };
+        return copy;
+    }
+
+    /// <summary>The replay of CREATE TABLESPACE uses the recorded path, and would write into the files of the node's own server.</summary>
+    private async Task RefuseNewTablespaceAsync(RepositoryView view, BackupChoice choice, Lsn target)
+    {
+        var span = view.SpanOf(choice);
+
+        // The original of a staging copy may run on the same host.
+        if ((Node.OnlyReadsRepository
+                || await Node.Backups.Repository.FindNewTablespaceAsync(choice.Backup.Label, cancellationToken) is not null)
+            && await Search(span, span with { End = target < span.End ? target : span.End })
+                .FindAsync(LandmarkKind.NewTablespace, null, newest: false) is { } created)
+        {
+            throw new PgClusterException(
+                Reason.PreflightFailed, $"a tablespace was created at {created.Lsn}, between backup {choice.Backup.Label} and the target")
+            {
+                Remedy = $"restore to {created.Lsn} or earlier, or to a time after the next backup",
+            };
+        }
+    }
+
+    private TargetSearch Search(WalSpan available, WalSpan searched) => new(searched, segment =>
+    {
+        report($"searching the WAL for the target, at {new Lsn(segment * available.SegmentBytes)}");
+        return Restore.ReadLandmarksAsync(available, segment, cancellationToken);
+    });
+
+    private async Task<RecoveryTarget> FindTargetAsync(TargetSearch search, RestorableRange range, BackupSurvey survey)
+    {
+        switch (order)
+        {
+            case { Lsn: { } position }:
+                return new(range.Timeline, position);
+            case { RestorePoint: { } name }:
+                var point = await search.FindAsync(LandmarkKind.RestorePoint, name, newest: order.Label is null)
+                    ?? throw new PgClusterException(Reason.RestoreFailed, $"the WAL has no restore point '{name}' after the backup")
+                    {
+                        Remedy = "check its spelling in the server log; for a point on an abandoned timeline, specify that timeline"
+                            + (survey.Former is [_, ..] ? "; for one of another major version, specify a backup of that version" : ""),
+                    };
+                _reachedAt = point.Time;
+                return new(range.Timeline, point.Lsn) { Inclusive = true };
+            case { Time: { } time }:
+                var (target, isReached) = await search.TimeAsync(time);
+                _endsEarly = !isReached && (range.MissingSegment is not null || (range.IsCurrent && !survey.IsLive && !survey.IsFormer));
+                _reachedAt = _endsEarly ? null : time;
+                return target;
+            default:
+                return await search.EndAsync();
+        }
+    }
+
+    private async Task<List<PreflightCheck>> CheckSourceAsync(RepositoryView before)
+    {
+        List<PreflightCheck> checks = [];
+        if (_endsEarly)
+        {
+            checks.Add(new("RestoreTarget", CheckStatus.Failed, "the available WAL ends before the target, so commits may be missing",
+                "start the agent of the last primary, or pass -Force to accept the time that was reached", Reason.RestoreFailed));
+        }
+
+        if (!Node.OnlyReadsRepository && !StanzaRule.IsOwn(before.Survey.SystemIdentifier, Node.Cluster)
+            && (await Node.Backups.Repository.ReadAsync(CatalogDepth.RecentWal, cancellationToken)).Wal is [.., var last]
+            && !before.Catalog.Wal.Any(run => run.Timeline == last.Timeline && run.Last >= last.Last))
+        {
+            checks.Add(new("RestoreIdentity", CheckStatus.Failed, "the original cluster still archives to this stanza",
+                "stop that cluster; for a staging copy, set backup.read_only", Reason.RestoreFailed));
+        }
+
+        return checks;
+    }
+
+    private async Task TakeOwnFilesAsync()
+    {
+        report("stopping the node's own server");
+        using var gate = await Node.Jobs.EnterIdleAsync(cancellationToken);
+        var state = await Node.ReadStateAsync(cancellationToken);
+        var why = state.Cluster?.IsForeign(Node.Status?.SystemIdentifier) == true
+            ? $"the data directory of {Node.Self.Name} is not this cluster's, so a restore in place does not overwrite it"
+            : RestoreRule.WhyNotInPlace(Node.Config, Node.Self.Name, state.LastLeader);
+        if (why is not null)
+        {
+            throw new PgClusterException(Reason.PlanStale, why);
+        }
+
+        // A standby is reinitialized if the restore is abandoned. A sole primary stays down.
+        await Node.Jobs.CancelAsync("a restore in place needs the data directory");
+        Node.Intend(i => i.Stop());
+        await FastShutdown.OrImmediateAsync(Node, Node.Config.Failover.MigrateTimeout);
+        await Restore.TakeOwnFilesAsync(CancellationToken.None);
+        Node.Intend(i => Node.Config.Nodes.Count > 1 ? i : i.Started());
+        Node.Wake();
+    }
+}

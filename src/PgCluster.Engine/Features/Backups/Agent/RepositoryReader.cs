@@ -1,0 +1,56 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>Compares the repository with the local server's timeline and archive position.</summary>
+internal static class RepositoryReader
+{
+    public static async Task<BackupSurvey> SurveyAsync(NodeContext node, CancellationToken cancellationToken) =>
+        (await ReadAsync(node, [], cancellationToken)).Survey;
+
+    /// <param name="sources">WAL that counts as archived. It is listed before the archive, so a segment is in at least one.</param>
+    public static async Task<RepositoryView> ReadAsync(
+        NodeContext node, IReadOnlyList<WalSource> sources, CancellationToken cancellationToken)
+    {
+        var (repository, server) = (node.Backups.Repository, node.Status);
+        var wal = new UnarchivedWal(await repository.ReadAsync(CatalogDepth.AllWal, cancellationToken), sources);
+        var catalog = wal.Catalog;
+        var isKnown = StanzaRule.Knows(catalog, node.Cluster);
+
+        // After a failover during the read, the archive has a history file that the earlier probe does not know.
+        if (server is not { State: NodeState.Running } || server.SystemIdentifier != catalog.SystemIdentifier || node.OnlyReadsRepository
+            || node.Status?.Timeline != server.Timeline || node.Lineage.Judge(server) == Ancestry.Replaced)
+        {
+            return new(RestorableRanges.Survey(catalog, null, null) with { KnowsCluster = isKnown, Owner = catalog.Owner }, catalog, wal);
+        }
+
+        var live = repository.ReadLocalHistory(server.Timeline);
+        var survey = RestorableRanges.Survey(catalog, live, server.Archive?.Position) with
+        {
+            IsLive = server.Role == NodeRole.Primary, KnowsCluster = isKnown, Owner = catalog.Owner,
+        };
+        if (survey.Ranges is [.., { IsCurrent: true, Backups: [.., var newest] }]
+            && await repository.FindNewTablespaceAsync(newest, cancellationToken) is { } location)
+        {
+            var gap = $"the tablespace in {location} is newer than the last backup, so no time after its creation can be restored";
+            survey = survey with { NewTablespace = location, Gaps = [.. survey.Gaps, gap] };
+        }
+
+        return new(survey, catalog with { Histories = [live, .. catalog.Histories] }, wal);
+    }
+}
+
+internal sealed record RepositoryView(BackupSurvey Survey, BackupCatalog Catalog, UnarchivedWal Unarchived)
+{
+    /// <summary>The part of the repository that belongs to the order's system.</summary>
+    public RepositoryView For(RecoveryOrder order) => SystemChoice.Of(order, Survey) is { IsFormer: true } former
+        && Unarchived.Of(former.SystemIdentifier) is var wal ? new(former, wal.Catalog, wal) : this;
+
+    /// <summary>The WAL from the start of a backup to the end of its range.</summary>
+    public WalSpan SpanOf(BackupChoice choice) => new(
+        Catalog.SystemIdentifier!, Catalog.Histories.FirstOrDefault(h => h.Timeline == choice.Range.Timeline) ?? new(1, []),
+        Catalog.SegmentBytes, Lsn.Parse(choice.Backup.StartLsn), Lsn.Parse(choice.Range.ToLsn))
+    {
+        MajorVersion = choice.Backup.MajorVersion,
+    };
+}

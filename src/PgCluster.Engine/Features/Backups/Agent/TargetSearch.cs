@@ -1,0 +1,86 @@
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>Finds the target of a recovery in the WAL, and reads as few segments as it can.</summary>
+/// <param name="span">From the end of the backup to the end of the available WAL.</param>
+internal sealed class TargetSearch(WalSpan span, Func<ulong, Task<IReadOnlyList<WalLandmark>>> read)
+{
+    private int Timeline => span.History.Timeline;
+
+    /// <summary>A recovery without a target would take an unreachable repository for the end of the WAL.</summary>
+    public async Task<RecoveryTarget> EndAsync()
+    {
+        foreach (var segment in span.Segments.Reverse())
+        {
+            if (await read(segment) is [.., var last])
+            {
+                return new(Timeline, last.Lsn) { Inclusive = true };
+            }
+        }
+
+        throw new PgClusterException(Reason.RestoreFailed, $"the WAL after {span.Begin} has no complete record");
+    }
+
+    /// <summary>
+    /// PostgreSQL stops before the first commit at or after the time, when that transaction may already have dropped a database. The
+    /// target is then moved back to before such a change.
+    /// </summary>
+    /// <returns>The target, and whether the WAL continues past the time.</returns>
+    public async Task<(RecoveryTarget Target, bool IsReached)> TimeAsync(DateTimeOffset time)
+    {
+        RecoveryTarget? earlier = null;
+        for (var segment = await LastSegmentBeforeAsync(time); segment <= span.LastSegment; segment++)
+        {
+            foreach (var mark in await ReadAsync(segment))
+            {
+                if (mark.Kind is LandmarkKind.Commit or LandmarkKind.Abort && mark.Time >= time)
+                {
+                    return (earlier ?? new(Timeline, mark.Lsn) { Time = time }, true);
+                }
+
+                earlier = mark.Kind switch
+                {
+                    LandmarkKind.Commit => null,
+                    LandmarkKind.Irreversible or LandmarkKind.NewTablespace => earlier ?? new(Timeline, mark.Lsn),
+                    _ => earlier,
+                };
+            }
+        }
+
+        return (earlier ?? await EndAsync(), false);
+    }
+
+    /// <summary>Null when the span has no such landmark.</summary>
+    public async Task<WalLandmark?> FindAsync(LandmarkKind kind, string? name, bool newest)
+    {
+        foreach (var segment in newest ? span.Segments.Reverse() : span.Segments)
+        {
+            if ((await ReadAsync(segment)).FindAll(mark => mark.Kind == kind && mark.Name == name) is [_, ..] found)
+            {
+                return newest ? found[^1] : found[0];
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>A binary search for the last segment whose first commit precedes the time.</summary>
+    private async Task<ulong> LastSegmentBeforeAsync(DateTimeOffset time)
+    {
+        var (low, high) = (span.FirstSegment, span.LastSegment);
+        while (low < high)
+        {
+            var (middle, commit) = (low + ((high - low + 1) / 2), default(WalLandmark));
+            for (var segment = middle; commit is null && segment <= high; segment++)
+            {
+                commit = (await ReadAsync(segment)).Find(mark => mark.Kind == LandmarkKind.Commit);
+            }
+
+            (low, high) = commit?.Time < time ? (commit.Lsn.Value / span.SegmentBytes, high) : (low, middle - 1);
+        }
+
+        return low;
+    }
+
+    private async Task<List<WalLandmark>> ReadAsync(ulong segment) =>
+        [.. (await read(segment)).Where(mark => mark.Lsn >= span.Begin && mark.Lsn < span.End)];
+}

@@ -1,0 +1,122 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>
+/// Brings the WAL that the archive lacks from any node to a restore. An incomplete segment is archived only after a restore has ended its
+/// timeline, because the archive would refuse the complete one later.
+/// </summary>
+internal sealed partial class WalCollector(NodeContext node)
+{
+    private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan CopyTimeout = TimeSpan.FromMinutes(2);
+
+    /// <summary>The repository as a restore sees it. The survey warns of the nodes that could not be asked.</summary>
+    public async Task<RepositoryView> SurveyAsync(CancellationToken cancellationToken)
+    {
+        var lists = node.OnlyReadsRepository ? [] : await Task.WhenAll(node.Config.Nodes.Select(member => ListAsync(member.Name)));
+        var view = await RepositoryReader.ReadAsync(node, [.. lists.SelectMany(list => list.Sources ?? [])], cancellationToken);
+        var last = await node.Store.GetLastLeaderAsync(cancellationToken);
+        var hasEnd = lists.SelectMany(list => list.Sources ?? []).Any(source => source.Node == last?.Node
+            && source.Span.SystemIdentifier == view.Survey.SystemIdentifier && source.Span.History.Timeline == last.Timeline);
+        string[] silent = [.. lists.Where(list => list.Sources is null).Select(list => list.Node)];
+        PreflightCheck check = silent.Length == 0
+            ? new("RestoreWal", CheckStatus.Passed, "all WAL that the archive or a node has is used")
+            : new("RestoreWal", CheckStatus.Warning, $"commits that are only in the WAL on {string.Join(", ", silent)} are not restored",
+                "start or upgrade those agents first");
+        return view with { Survey = view.Survey with { IsLive = view.Survey.IsLive || hasEnd, Checks = [check] } };
+
+        async Task<(string Node, IReadOnlyList<WalSource>? Sources)> ListAsync(string name) =>
+            (name, await TryAsync(token => AgentOf(name).ListWalAsync(token), ListTimeout, cancellationToken));
+    }
+
+    /// <summary>A segment that cannot be read is skipped. It was either archived and removed meanwhile, or the recovery fails.</summary>
+    public async Task CollectAsync(UnarchivedWal wal, IReadOnlyList<UnarchivedSegment> segments, CancellationToken cancellationToken)
+    {
+        var histories = wal.Histories.Select(one => (one.Source, one.History.Timeline)).Concat(segments.Select(s => (s.Source, s.Timeline)))
+            .Where(one => one.Timeline > 1).DistinctBy(one => one.Timeline).Select(h => (h.Source, TimelineHistory.FileName(h.Timeline)));
+        foreach (var (source, name) in histories.Concat(segments.Select(segment => (segment.Source, segment.Name))))
+        {
+            if (await TryAsync(token => ReadAsync(source, name, token), CopyTimeout, cancellationToken) is { } content)
+            {
+                node.Backups.Wal.Collect(name, content);
+            }
+        }
+    }
+
+    /// <summary>Before the installation of a restore: saves the end of the replaced timeline, which the other nodes will discard.</summary>
+    public async Task CollectReplacedAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (await TryAsync(SurveyAsync, CopyTimeout, cancellationToken) is { Unarchived: var wal })
+            {
+                await CollectAsync(
+                    wal, [.. wal.Segments.Where(s => s.Source.Node != node.Self.Name && !s.Source.IsReplaced)], cancellationToken);
+            }
+        }
+        catch (PgClusterException e)
+        {
+            LogSkipped(node.Logger, e.Message);
+        }
+    }
+
+    /// <summary>Archives the WAL of this node's replaced data directories to its end.</summary>
+    public async Task ArchiveReplacedAsync(CancellationToken cancellationToken)
+    {
+        if (node.OnlyReadsRepository || node.Backups.Wal.List().Where(source => source.IsReplaced).ToList() is not [_, ..] sources)
+        {
+            return;
+        }
+
+        var wal = new UnarchivedWal(await node.Backups.Repository.ReadAsync(CatalogDepth.AllWal, cancellationToken), sources);
+        var histories = wal.Histories.Select(one => (one.Source, TimelineHistory.FileName(one.History.Timeline)));
+        foreach (var (source, name) in wal.Segments.Select(segment => (segment.Source, segment.Name)).Concat(histories))
+        {
+            await node.Backups.Wal.ArchiveAsync(source.Directory, name, cancellationToken);
+        }
+
+        if (wal.OfFormerSystems.FirstOrDefault() is { } stranded)
+        {
+            throw new PgClusterException(
+                Reason.BackupFailed, $"{stranded.Source.Directory}/{stranded.Name} is of a major version that the stanza no longer accepts")
+            {
+                Remedy = "keep that directory for as long as you may need its commits, because restores read it",
+            };
+        }
+    }
+
+    private IBackupAgent AgentOf(string name) =>
+        name == node.Self.Name ? new BackupCommands(node, node.BackupWork.Recovery) : node.Peers.Backups(name);
+
+    private async Task<byte[]> ReadAsync(WalSource source, string name, CancellationToken cancellationToken)
+    {
+        using var file = new MemoryStream();
+        var agent = AgentOf(source.Node);
+        while (await agent.ReadWalAsync(source.Directory, name, (int)file.Length, cancellationToken) is { IsEmpty: false } chunk)
+        {
+            file.Write(chunk.Span);
+        }
+
+        return file.ToArray();
+    }
+
+    private async Task<T?> TryAsync<T>(Func<CancellationToken, Task<T>> call, TimeSpan timeout, CancellationToken cancellationToken)
+        where T : class
+    {
+        using var limit = new TimeLimit(timeout, node.Time, cancellationToken);
+        try
+        {
+            return await call(limit.Token);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            LogSkipped(node.Logger, e.Message);
+            return null;
+        }
+    }
+
+    [LoggerMessage(2507, LogLevel.Warning, "Could not read unarchived WAL: {Error}")]
+    private static partial void LogSkipped(ILogger logger, string error);
+}

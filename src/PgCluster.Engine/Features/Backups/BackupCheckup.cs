@@ -1,0 +1,132 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>The checks of the backups in Test-PgCluster.</summary>
+internal static class BackupCheckup
+{
+    public const string Configured = "BackupConfigured";
+
+    // For a repository that responds more slowly, the leader's last survey is used.
+    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(10);
+
+    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(
+        ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
+    {
+        if (!cluster.Config.Backup.IsEnabled && view.Nodes.All(node => node.Backup is null))
+        {
+            // Another tool that archives WAL counts as a backup. A cluster on one machine is a playground.
+            return view.Manager.Has(ManagerCapability.ServerControl) && view.Primary is { Postgres.Archive: null } primary
+                && !HostPort.IsLoopback(primary.Node.Host)
+                    ? [new(Configured, CheckStatus.Warning, "the cluster takes no backups and archives no WAL",
+                        "set up backups (Get-Help about_PgGuide_backups), or skip this check if another tool takes them")]
+                    : [];
+        }
+
+        if (view.Nodes.Any(node => node.Backup?.IsReadOnly == true))
+        {
+            return [await OfReaderAsync(cluster, view, cancellationToken), .. OfNodes(view)];
+        }
+
+        try
+        {
+            var records = await BackupRecords.ReadAsync(cluster.Store, cancellationToken);
+            var status = await RefreshAsync(cluster, view, records.Status, cancellationToken);
+            var checks = BackupHealth.Check(cluster.Config.Backup, records with { Status = status }, cluster.Time.GetUtcNow());
+            return
+            [
+                .. ReferenceEquals(status, records.Status) ? checks.Select(check => AsOf(check, status)) : checks,
+                .. OfArchiver(view, status), .. OfNodes(view),
+                .. new[] { view.Primary?.Backup?.ManifestError }.OfType<string>().Select(error => new PreflightCheck(
+                    "BackupRepository", CheckStatus.Warning, $"the current settings and access rules are not in the repository: {error}",
+                    "correct that; the leader retries every 30 s")),
+                BackupHealth.Expiry(
+                    records.Hold, [.. view.Nodes.Select(node => new RepositoryUser(node.Name, node.Backup, node.Node.Job))],
+                    view.Primary?.Backup?.ExpiryError, cluster.Time.GetUtcNow()),
+            ];
+        }
+        catch (PgClusterException e)
+        {
+            return [new("BackupRepository", CheckStatus.Failed, $"the backups could not be checked: {e.Message}", "restore etcd first",
+                e.Reason)];
+        }
+    }
+
+    private static async Task<PreflightCheck> OfReaderAsync(ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
+    {
+        if (view.Nodes.FirstOrDefault(node => node.Backup is { IsReadOnly: null }) is { } writer)
+        {
+            return new("BackupRepository", CheckStatus.Failed, $"backup.read_only is set on some nodes, but not on {writer.Name}",
+                "give every node the same [backup] section");
+        }
+
+        using var limit = new TimeLimit(SurveyTimeout, cluster.Time, cancellationToken);
+        try
+        {
+            var count = (await cluster.Peers.Backups(ClusterBackups.NodeOf(view).Name).SurveyAsync(limit.Token)).Backups.Count;
+            return new("BackupRepository", CheckStatus.Passed, $"the cluster takes no backups, and can read {count} of another cluster");
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return new("BackupRepository", CheckStatus.Warning, $"the repository could not be read: {e.Message}", "check the access to it");
+        }
+    }
+
+    private static async Task<BackupStatus?> RefreshAsync(
+        ClusterScope cluster, ClusterView view, BackupStatus? stored, CancellationToken cancellationToken)
+    {
+        if (view.Primary is not { Backup: not null, Postgres: { } server } primary)
+        {
+            return stored;
+        }
+
+        using var limit = new TimeLimit(SurveyTimeout, cluster.Time, cancellationToken);
+        try
+        {
+            var survey = await cluster.Peers.Backups(primary.Name).SurveyAsync(limit.Token);
+            return BackupHealth.Surveyed(stored, survey, server.SystemIdentifier, cluster.Time.GetUtcNow(), server.ServerVersion);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return limit.IsOver ? stored : new(cluster.Time.GetUtcNow()) { Error = e.Message };
+        }
+    }
+
+    private static PreflightCheck AsOf(PreflightCheck check, BackupStatus? stored) =>
+        check is { Name: "BackupRepository", Status: CheckStatus.Passed }
+            ? check with
+            {
+                Status = CheckStatus.Warning,
+                Evidence = $"the repository could not be read in time; the results are of {RestorableRanges.Text(stored!.SurveyedAt)}",
+                Remedy = "check that the primary is running, and the speed of its access to the repository",
+            }
+            : check;
+
+    private static IEnumerable<PreflightCheck> OfArchiver(ClusterView view, BackupStatus? status)
+    {
+        if (view.Primary is { Postgres.ArchiverFailing: true } primary && status?.Newest?.RestorableUntil is { } until)
+        {
+            yield return new("BackupWal", CheckStatus.Failed,
+                $"archive_command fails on {primary.Name}, so no time after {RestorableRanges.Text(until)} can be restored",
+                "correct the error in the server log of the primary");
+        }
+    }
+
+    private static IEnumerable<PreflightCheck> OfNodes(ClusterView view)
+    {
+        foreach (var node in view.Nodes.Where(node => node.Answers))
+        {
+            if ((node.Backup is null ? "its agent has no backup repository, or is too old" : node.Backup!.Problem) is { } problem)
+            {
+                yield return new("BackupNode", CheckStatus.Failed, $"{node.Name} cannot archive to the repository: {problem}",
+                    "every node must be able to archive, because any node may become the primary");
+            }
+
+            if (node.Backup?.SideServerPort is { } port)
+            {
+                yield return new("SideServer", CheckStatus.Warning, $"a restored server is running on {node.Name}, port {port}",
+                    "run Complete-PgClusterRestore -SideServer when it is no longer needed");
+            }
+        }
+    }
+}

@@ -1,0 +1,36 @@
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>Backups with pgBackRest, their tests, and restores.</summary>
+internal sealed class BackupsFeature : Feature
+{
+    public override IEnumerable<string> Keys => [StoreKeys.Restore];
+
+    public override IEnumerable<(string Name, string[] Consequences)> Causes =>
+    [
+        ("StoreQuorum", ["BackupRepository"]), ("BackupRepository", ["Archiver", "BackupWal", "BackupAge", "BackupNode"]),
+        ("Archiver", ["BackupWal"]),
+    ];
+
+    public override IEnumerable<string> ChecksOfProblems => ["SideServer"];
+
+    /// <summary>The last restore; null when there was none, or the cluster has taken another system identifier since.</summary>
+    public override IDataReplacement? FindReplacement(ClusterState state) =>
+        EngineJson.ReadOrRefuse(state[StoreKeys.Restore], EngineJson.Default.RestoreRecord) is { } restore
+        && restore.SystemIdentifier == state.Cluster?.SystemIdentifier ? restore : null;
+
+    public override NodeDuty CreateDuty(NodeContext node, NodeStepDown stepDown, ServerStart start) => new BackupDuty(node);
+
+    public override async Task<IEnumerable<PreflightCheck>> CheckAsync(ClusterScope cluster, ClusterView view, CancellationToken token) =>
+        await BackupCheckup.RunAsync(cluster, view, token);
+
+    public override IEnumerable<PreflightCheck> FindObstacles(ClusterView view, string kind, IReadOnlyList<string> nodes) =>
+        from node in view.Nodes
+        where kind == OperationKinds.Failover && node.Backup?.Recovery == RecoveryPurposes.Restore
+        select new PreflightCheck(
+            "SideServer", CheckStatus.Warning, $"after the failover, the side server on {node.Name} can no longer replace the cluster",
+            "finish the restore first, or repeat its recovery afterwards");
+}

@@ -1,0 +1,47 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>
+/// A restore that has replaced the cluster, but whose client has not reported success. The same command continues it, because a second
+/// restore would discard the commits since the first. Complete-PgClusterRestore ends this state.
+/// </summary>
+internal static class InterruptedRestore
+{
+    public static async Task<RestoreRecord?> FindAsync(
+        ClusterScope cluster, ClusterView view, RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        if (!view.Store.HasQuorum
+            || (await ClusterState.ReadAsync(cluster.Store, cluster.Config, cancellationToken)).Restore is not { Order: { } first } restore
+            || !HaveSameTarget(first, order) || await cluster.Store.GetAsync(StoreKeys.BackupHold, cancellationToken) is null)
+        {
+            return null;
+        }
+
+        var report = await cluster.Store.GetAsync(StoreKeys.History + restore.Id, cancellationToken);
+        var isStarting = report is null && view.Nodes.Any(node => node.Name == restore.Node && node.Answers);
+        var hasSucceeded = OperationHistory.FromJson(report?.Value ?? "")?.Outcome == OperationOutcome.Succeeded;
+        return !hasSucceeded && (isStarting || PrimaryOf(restore, view) is not null) ? restore : null;
+    }
+
+    public static RestoreAssessment Assess(RestoreRecord restore, ClusterView view, string target)
+    {
+        var node = PrimaryOf(restore, view) ?? restore.Node;
+        var notice = new PreflightCheck(
+            "RestoreNode", CheckStatus.Warning, "an interrupted restore to this target has already replaced the cluster, and is continued",
+            "to discard the commits since then too, repeat the command afterwards");
+        var plan = new RestorePlan
+        {
+            Node = node, Target = target, Label = restore.Order!.Label ?? "", Timeline = restore.Timeline, Discards = "nothing",
+            ExpectedSeconds = 0, Operation = view.Judged(OperationKinds.Restore, [notice]) with { Node = node, To = node },
+        };
+        return new(plan, view, restore.Order, Continues: true, IsInspected: true, plan.Discards) { Interrupted = restore };
+    }
+
+    private static bool HaveSameTarget(RecoveryOrder one, RecoveryOrder other) => (one.IsUndo, other.IsUndo) is (true, true)
+        || (one.IsUndo, one.Time, one.Lsn, one.RestorePoint, one.Timeline, one.Label)
+            == (other.IsUndo, other.Time, other.Lsn, other.RestorePoint, other.Timeline, other.Label);
+
+    private static string? PrimaryOf(RestoreRecord restore, ClusterView view) =>
+        view.Primary is { Postgres: { } server } primary && !restore.Replaces(server) ? primary.Name : null;
+}

@@ -1,0 +1,164 @@
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>The checks before a restore.</summary>
+internal static class RestoreChecks
+{
+    /// <param name="other">An unfinished recovery on the node that this restore cannot continue; null for none.</param>
+    public static IEnumerable<PreflightCheck> OfRecovery(
+        NodeObservation node, RecoveryOrder order, BackupSurvey stanza, RecoveryOrder? other)
+    {
+        var survey = SystemChoice.Of(order, stanza);
+        yield return other is not null
+            ? new("RestoreNode", CheckStatus.Failed, $"{node.Name} has an unfinished {other.Purpose} with another target",
+                "wait for it, or run Complete-PgClusterRestore -SideServer to cancel it", Reason.LockHeld)
+            : !stanza.KnowsCluster && StanzaRule.VersionMismatch(survey, node.Name, node.Postgres?.ServerVersion) is { } mismatch
+                ? new("RestoreNode", CheckStatus.Failed, mismatch, "restore into a cluster with the same major version")
+            : order.IsInPlace
+                ? new("RestoreNode", CheckStatus.Warning,
+                    $"PostgreSQL on {node.Name} will be down during the restore, which overwrites its data",
+                    "if the restore is abandoned, a standby is reinitialized, but the only node of a cluster needs another restore")
+            : new("RestoreNode", CheckStatus.Passed, $"{node.Name} restores the backup next to its data directory");
+
+        if (survey.NewTablespace is { } location)
+        {
+            yield return new("RestoreTarget", CheckStatus.Warning, $"the tablespace in {location} is newer than the last backup",
+                "choose a target before its creation, because a later one is refused");
+        }
+
+        var others = survey.Ranges.Where(r => order.Timeline is null && !r.IsCurrent && r.From <= order.Time && order.Time <= r.To);
+        if (string.Join(", ", others.Select(range => range.Timeline)) is { Length: > 0 } timelines)
+        {
+            yield return new("RestoreTimeline", CheckStatus.Warning,
+                $"these abandoned timelines also cover this time, and have other data if they forked before it: {timelines}",
+                "specify a timeline to restore its data instead");
+        }
+
+        foreach (var backup in SystemChoice.Alternatives(order, stanza))
+        {
+            yield return new("RestoreTimeline", CheckStatus.Warning,
+                $"the backups of PostgreSQL {backup.MajorVersion} also cover this time, and have other data",
+                $"specify the backup {backup.Label} to restore that data instead");
+        }
+    }
+
+    /// <summary>Whether the node can do what the request needs.</summary>
+    /// <param name="inspected">The side server with which the restore continues; null for none.</param>
+    public static IEnumerable<PreflightCheck> OfNode(
+        ClusterConfig config, ClusterView view, NodeObservation node, RestoreRequest request, RestoredServer? inspected)
+    {
+        var movesPrimary = !request.SideServer && (view.Leader?.Node ?? node.Name) != node.Name;
+        (string? Obstacle, string Remedy)[] conditions =
+        [
+            (request.InPlace ? RestoreRule.WhyNotInPlace(config, node.Name, view.LastLeader) : null,
+                "choose a standby that may become the primary; a suspended one must be resumed first"),
+            ((request.InPlace || movesPrimary) && view.Nodes.FirstOrDefault(n => n.Backup is { HasReplacedData: null }) is { } old
+                ? $"the agent of {old.Name} is too old for a restore in place or on a standby"
+                : null, "upgrade the agents"),
+            (movesPrimary && !CanLead(node) ? $"{node.Name} is not eligible: {node.CannotLead ?? "no_failover, or suspended"}" : null,
+                "choose another node"),
+            (view.Nodes.Any(n => n.Backup is { } other && other.IsReadOnly != node.Backup!.IsReadOnly)
+                ? "backup.read_only differs between the nodes"
+                : null, "give every node the same [backup] section"),
+            (!request.SideServer && inspected?.Timeline <= view.LastLeader?.Timeline
+                ? $"the side server on {node.Name} cannot replace the cluster, because a failover has happened since its recovery began"
+                : null, "run Complete-PgClusterRestore -SideServer, and restore again"),
+        ];
+        return conditions.Where(one => one.Obstacle is not null)
+            .Select(one => new PreflightCheck("RestoreNode", CheckStatus.Failed, one.Obstacle!, one.Remedy));
+    }
+
+    public static bool IsStopped(NodeObservation node) => node is { Node.Suspended: not null, Postgres.PostmasterPid: 0 };
+
+    /// <summary>An agent does not replace files that it cannot identify, so the restore repairs such a node.</summary>
+    public static bool IsDamaged(NodeObservation node) =>
+        node.Postgres is { SystemIdentifier: null, PostmasterPid: 0, PortTaken: false, Data: not DataDirectoryState.Empty };
+
+    /// <summary>The nodes that get a base backup as soon as this primary has replaced the cluster's data.</summary>
+    public static string[] StandbysOf(ClusterView view, string primary) =>
+    [
+        .. view.Nodes.Where(node => node.Answers && !IsStopped(node)).Select(node => node.Name)
+            .Where(name => name != primary && view.ReservationOf(name) is null),
+    ];
+
+    public static bool CanLead(NodeObservation node) => node is { CannotLead: null, Node: { NoFailover: false, Suspended: null } };
+
+    public static PreflightCheck OfSchedule(ScheduledOperation scheduled) => new(
+        "RestoreSchedule", CheckStatus.Warning,
+        $"a {scheduled.Kind} is scheduled for {RestorableRanges.Text(scheduled.At)}, and a change of the primary invalidates the recovery",
+        "cancel it, or replace the cluster before that time");
+
+    /// <summary>An agent of version 0.2.0 expires backups after each backup that it takes as the leader.</summary>
+    public static PreflightCheck OfExpiry(ClusterView view) =>
+        view.Nodes.Where(node => node.Backup is { HasReplacedData: null }).Select(node => node.Name).ToList() is { Count: > 0 } old
+            ? new("RestoreExpiry", CheckStatus.Warning,
+                $"the agents of {string.Join(", ", old)} may be too old to suspend expiry, so the next backup may remove the restored one",
+                "upgrade the agents, or raise backup.keep_full first")
+            : new("RestoreExpiry", CheckStatus.Passed, "no backup expires from the start of the recovery until Complete-PgClusterRestore");
+
+    /// <summary>A restore discards acknowledged commits. Null when a certificate with these names may accept that.</summary>
+    public static PreflightCheck? OfCaller(ClusterConfig config, IReadOnlyList<string>? names) =>
+        names is null || CertificateRoles.MayLoseData(config, names) ? null : new(
+            "MayLoseData", CheckStatus.Failed, $"the certificate of '{names[0]}' is not allowed to discard data or backups",
+            "use a cluster host's certificate, or one that is listed in tls.data_loss_operators", Reason.NotPermitted);
+
+    public static IEnumerable<PreflightCheck> OfReplacement(ClusterView view, NodeObservation restorer, BackupSurvey survey)
+    {
+        yield return CommonChecks.LockFree(view);
+        foreach (var check in OfAgents(view))
+        {
+            yield return check;
+        }
+
+        if (view.Nodes.SelectMany(n => n.Postgres?.Slots ?? []).Where(s => s.Logical).Select(s => s.Name).Distinct().ToList() is
+            [_, ..] slots)
+        {
+            yield return new("RestoreSlots", CheckStatus.Warning,
+                $"these logical slots are lost, and their consumers keep the discarded changes: {FailoverSideEffects.Listed(slots)}",
+                "create the slots again, and resynchronize their consumers") { Objects = slots };
+        }
+
+        foreach (var node in view.Nodes.Where(IsDamaged))
+        {
+            yield return new("RestoreAgents", CheckStatus.Warning, $"the data directory of {node.Name} is damaged: {node.Node.Evidence}",
+                "the restore replaces it, and keeps its files beside the new one");
+        }
+
+        if (restorer.Backup?.IsReadOnly != true && restorer.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier)
+        {
+            yield return new("RestoreIdentity", CheckStatus.Warning,
+                $"the backup is of another database system ({survey.SystemIdentifier}), which will replace this one ({own})",
+                "verify that the original cluster no longer runs, because both would archive to the same stanza; "
+                    + "for a staging copy, set backup.read_only");
+        }
+    }
+
+    public static IEnumerable<PreflightCheck> OfAgents(ClusterView view)
+    {
+        foreach (var node in view.Nodes.Where(n => n.Backup is null))
+        {
+            yield return node.Answers
+                ? new(
+                    "RestoreAgents", CheckStatus.Failed, $"the agent of {node.Name} has no backup repository, or is too old for a restore",
+                    "give every node the same [backup] section and the same version")
+                : node.Name == view.Leader?.Node
+                    ? new("RestoreAgents", CheckStatus.Failed, $"the agent of the leader {node.Name} does not respond",
+                        "start it, or wait for the failover", Reason.AgentUnreachable)
+                : node.Name == view.LastLeader?.Node && view.LastLeader.MayStillRun
+                    ? new("RestoreAgents",
+                        view.PublishedPrimaryAnswers || view.LastLeaderWitnesses.Count > 0 ? CheckStatus.Failed : CheckStatus.Warning,
+                        $"the agent of {node.Name} does not respond, and its watchdog was disarmed, so it may remain a second primary",
+                        $"make sure that PostgreSQL on {node.Name} is stopped, or power off its host", Reason.OldPrimaryStillRunning)
+                : new("RestoreAgents", CheckStatus.Warning, $"the agent of {node.Name} does not respond, so it cannot stop its server now",
+                    "verify that no client uses that server; the node is reinitialized when its agent returns");
+        }
+
+        foreach (var node in view.Nodes.Where(IsStopped))
+        {
+            yield return new("RestoreAgents", CheckStatus.Warning, $"{node.Name} is stopped, and gets the restored data when it is started",
+                $"run Start-PgClusterNode {node.Name} afterwards");
+        }
+    }
+}

@@ -1,0 +1,10 @@
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Ports;
+
+internal partial interface IPostgresServer
+{
+    /// <summary>Null without a backup repository.</summary>
+    BackupPorts? Backups { get; }
+}

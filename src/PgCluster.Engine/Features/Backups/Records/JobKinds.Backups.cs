@@ -1,0 +1,10 @@
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Node;
+
+internal static partial class JobKinds
+{
+    /// <summary>Puts a restored copy in the place of the data directory.</summary>
+    public const string Restore = "restore";
+}

@@ -1,0 +1,16 @@
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>Identifies the failover or restore whose lost writes are wanted.</summary>
+/// <param name="Timeline">The timeline that it began; null for the latest loss since the last restore.</param>
+/// <param name="RestoredTimeline">The timeline of the last restore; null when there was none.</param>
+internal sealed record LossEvent(int? Timeline, int? RestoredTimeline)
+{
+    /// <summary>The end of the timeline that a restore has replaced, which is in the archive; null for a failover.</summary>
+    public WalSpan? Archived { get; init; }
+
+    /// <param name="kept">The history of some discarded WAL.</param>
+    /// <param name="cluster">The cluster's history, up to <see cref="Timeline"/>.</param>
+    public bool HasDiscarded(TimelineHistory kept, TimelineHistory cluster) => Timeline is { } begun
+        ? Archived is not null || (kept.Timeline < begun && kept.ForkFrom(cluster)?.Lsn == cluster.BeginOf(begun))
+        : !(kept.Timeline < RestoredTimeline);
+}

@@ -1,0 +1,10 @@
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Cluster;
+
+internal sealed partial record NodeReport
+{
+    /// <summary>Null when the agent has no backup repository, and from an older agent.</summary>
+    public NodeBackupState? Backup { get; init; }
+}

@@ -1,0 +1,69 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>The backup from which a recovery starts, and the range in which it ends.</summary>
+/// <param name="WalBytes">An upper limit of the WAL to replay.</param>
+internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range, long WalBytes)
+{
+    public long Bytes => Backup.DatabaseBytes + WalBytes;
+
+    /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: no backup reaches the target.</exception>
+    public static BackupChoice For(RecoveryOrder order, BackupSurvey survey) =>
+        Find(order, survey) ?? throw Refusal(order, survey, IsLatest(order) ? RangesOf(order, survey).LastOrDefault() : null);
+
+    /// <summary>Null when no backup reaches the target.</summary>
+    public static BackupChoice? Find(RecoveryOrder order, BackupSurvey survey)
+    {
+        var (ranges, isLatest) = (RangesOf(order, survey), IsLatest(order));
+        var candidates = (order.Label is null && order is { Time: null, Lsn: null } ? ranges.TakeLast(1) : ranges)
+            .Where(range => Reaches(range, order, survey) && !(isLatest && order.Label is null && range.MissingSegment is not null))
+            .SelectMany(range => survey.Backups.Where(backup => range.Backups.Contains(backup.Label)), (range, backup) => (range, backup))
+            .Where(one => (order.Label ?? one.backup.Label) == one.backup.Label && Precedes(one.backup, order)).ToList();
+        if (candidates.Count == 0)
+        {
+            return null;
+        }
+
+        // The search for a restore point goes back as far as the oldest backup.
+        var (chosenRange, chosen) = order.RestorePoint is null ? candidates[^1] : candidates[0];
+        var next = order.Time is null
+            ? null
+            : survey.Backups.FirstOrDefault(b => chosenRange.Backups.Contains(b.Label) && !Precedes(b, order));
+        return new(chosen, chosenRange, Lsn.Parse(chosen.StartLsn).BytesBehind(order.Lsn ?? Lsn.Parse(next?.StopLsn ?? chosenRange.ToLsn)));
+    }
+
+    private static bool IsLatest(RecoveryOrder order) => order is { Time: null, Lsn: null, RestorePoint: null };
+
+    private static IEnumerable<RestorableRange> RangesOf(RecoveryOrder order, BackupSurvey survey) =>
+        survey.Ranges.Where(range => order.Timeline is { } timeline ? range.Timeline == timeline : range.IsCurrent);
+
+    /// <summary>pgBackRest truncates the end of a backup to whole seconds.</summary>
+    private static bool Precedes(ClusterBackup backup, RecoveryOrder order) =>
+        !(order.Time < backup.FinishedAt.AddSeconds(1)) && !(order.Lsn < Lsn.Parse(backup.StopLsn));
+
+    /// <summary>File times have whole seconds.</summary>
+    private static bool Reaches(RestorableRange range, RecoveryOrder order, BackupSurvey survey) =>
+        (survey.IsLive && range is { IsCurrent: true, MissingSegment: null })
+        || (!(order.Time >= range.To.AddSeconds(1)) && !(order.Lsn >= Lsn.Parse(range.ToLsn)));
+
+    private static PgClusterException Refusal(RecoveryOrder order, BackupSurvey survey, RestorableRange? last)
+    {
+        var (what, remedy) = survey.Systems.All(system => system.Backups.Count == 0)
+                ? ("the repository has no backup", "run Backup-PgCluster")
+            : order.Label is { } label && survey.Backups.All(backup => backup.Label != label)
+                ? ($"the repository has no backup {label}", "run Get-PgBackup to list the backups")
+            : last is { MissingSegment: { } missing } && order.Label is null
+                ? ($"the end of the WAL cannot be reached, because segment {missing} is missing from the archive",
+                    $"specify the backup {last.Backups[^1]} to restore the WAL up to the gap, or run Backup-PgCluster")
+            : ($"no backup{(order.Label is null ? "" : $" named {order.Label}")} reaches the target",
+                "choose a target within a range; for a range of an abandoned timeline, also specify that timeline"
+                    + (survey.Former is [_, ..] ? "; for a range of another major version, specify a time or one of its backups" : ""));
+        var ranges = survey.Systems.SelectMany(system => system.Ranges, (system, range) => string.Create(
+            CultureInfo.InvariantCulture,
+            $"; timeline {range.Timeline}{(range.IsCurrent ? "" : " (abandoned)")}"
+                + $"{(system.IsFormer ? $" of PostgreSQL {system.MajorVersion}" : "")} can be restored "
+                + $"from {RestorableRanges.Text(range.From)} ({range.FromLsn}) to {RestorableRanges.Text(range.To)} ({range.ToLsn})"));
+        return new(Reason.PreflightFailed, what + string.Concat(ranges)) { Remedy = remedy };
+    }
+}

@@ -1,0 +1,98 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>Decides whether backups may expire, and how many are kept.</summary>
+internal static class ExpiryRule
+{
+    /// <summary>Why nothing may be removed from the repository now; null when nothing prevents it.</summary>
+    /// <param name="nodes">Every member of the cluster.</param>
+    public static ExpiryHold? FindHold(RestoreHold? restore, IEnumerable<RepositoryUser> nodes) => restore is not null
+        ? new(ExpiryHoldKind.Restore,
+            $"the restore on {restore.Node} has not been completed (first attempt: {RestorableRanges.Text(restore.Since)})")
+        : nodes.Select(HoldOf).OfType<ExpiryHold>().MinBy(hold => hold.Kind);
+
+    /// <summary>
+    /// True when a backup that starts now is kept in addition to backup.keep_full. After a restore or a new system identifier, the
+    /// cluster may have the wrong data, and a backup of it must not displace an earlier one.
+    /// </summary>
+    public static bool IsExtra(BackupRecords records, RestoreRecord? restore, ClusterRecord? cluster, BackupSurvey survey) =>
+        records.Hold is not null || (restore is not null && records.Request?.Id == restore.Id)
+        || (cluster?.Replaces is not null
+            && (survey.Backups is not [.., var newest] || SystemChoice.Listing(survey).Backups[^1].Label != newest.Label));
+
+    /// <summary>The number of the newest full backups of all systems to keep; null when nothing may expire.</summary>
+    public static int? FullBackupsToKeep(
+        BackupConfig config, BackupCatalog catalog, ClusterRecord? cluster, RestoreRecord? restore, DateTimeOffset now)
+    {
+        // A former system without a lower version is an upgrade that was taken back. Version 0.2.0 marked the backup after a restore only
+        // with the id of that restore.
+        var regular = catalog.Systems.Where(system => system == catalog || system.MajorVersion < catalog.MajorVersion)
+            .SelectMany(system => FullsOf(system).ExceptBy([.. system.ExtraBackups, .. system.IncompleteBackups], backup => backup.Label))
+            .Where(backup => restore is null || backup.RequestId != restore.Id).ToHashSet();
+        var fulls = catalog.Systems.SelectMany(FullsOf).OrderBy(backup => backup.StartedAt).ToList();
+        var (counted, extra) = (0, 0);
+        foreach (var backup in Enumerable.Reverse(fulls).TakeWhile(_ => counted < config.KeepFull))
+        {
+            (counted, extra) = regular.Contains(backup) ? (counted + 1, extra) : (counted, extra + 1);
+        }
+
+        // The retention in an administrator's file cannot be extended, because it may be a time.
+        return !StanzaRule.IsOwn(catalog.SystemIdentifier, cluster) || !regular.Overlaps(catalog.Backups)
+            || (extra > 0 && config.ConfigFile.Length > 0)
+            ? null
+            : Math.Max(config.KeepFull + extra, config.KeepDays == 0 ? 0 : NeededSince(now.AddDays(-config.KeepDays), catalog, fulls));
+    }
+
+    private static IEnumerable<ClusterBackup> FullsOf(BackupCatalog system) => system.Backups.Where(one => one.Type == BackupType.Full);
+
+    /// <summary>Each system that ran in the window needs a backup that ended before it, and that reaches its last timeline.</summary>
+    private static int NeededSince(DateTimeOffset start, BackupCatalog catalog, List<ClusterBackup> fulls)
+    {
+        var first = RestorableRanges.Survey(catalog, null, null).Systems
+            .Select(system => system.Ranges.Where(r => r.IsCurrent && !(system.IsFormer && r.To < start)).SelectMany(r => r.Backups))
+            .Select(usable => fulls.FindLastIndex(backup => backup.FinishedAt < start && usable.Contains(backup.Label)))
+            .Where(index => index >= 0).ToList();
+        return first.Count == 0 ? Math.Max(fulls.Count, catalog.FullBackupsOfAllSystems) : fulls.Count - first.Min();
+    }
+
+    /// <summary>Why not even an operator may remove a backup now; null when no node that responds reads the repository.</summary>
+    public static string? FindReader(IEnumerable<RepositoryUser> nodes) => nodes.Select(node => node switch
+    {
+        { Backup: { Recovery: { } purpose, SideServerPort: null } } => $"{node.Name} runs a {purpose}",
+        { Backup.Percent: not null } => $"{node.Name} takes a backup",
+        { Job.Kind: JobKinds.BaseBackup } => $"{node.Name} is being reinitialized",
+        _ => null,
+    }).FirstOrDefault(cause => cause is not null);
+
+    private static ExpiryHold? HoldOf(RepositoryUser node) => node switch
+    {
+        { Backup.Recovery: RecoveryPurposes.Restore } or { Backup.HasReplacedData: true } or { Job.Kind: JobKinds.Restore } =>
+            new(ExpiryHoldKind.Restore, $"the restore on {node.Name} has not been completed"),
+        { Backup: null or { HasReplacedData: null } } =>
+            new(ExpiryHoldKind.Unknown, $"the agent of {node.Name} does not report whether it runs a recovery"),
+        { Backup.Recovery: { } purpose } => new(ExpiryHoldKind.Recovery, $"{node.Name} runs a {purpose}"),
+
+        // A rewind and a start read archived WAL, and a base backup may come from the repository.
+        { Job: { } job } => new(ExpiryHoldKind.Recovery, $"{node.Name} may read the repository for a {job.Kind}"),
+        _ => null,
+    };
+}
+
+/// <param name="Backup">Null when the node's agent does not respond, or has no repository.</param>
+internal sealed record RepositoryUser(string Name, NodeBackupState? Backup, NodeJob? Job);
+
+internal sealed record ExpiryHold(ExpiryHoldKind Kind, string Cause);
+
+/// <summary>In order of precedence.</summary>
+internal enum ExpiryHoldKind
+{
+    /// <summary>Lasts until an operator completes the restore.</summary>
+    Restore,
+
+    /// <summary>Lasts until every agent reports its state.</summary>
+    Unknown,
+
+    /// <summary>Ends automatically.</summary>
+    Recovery,
+}

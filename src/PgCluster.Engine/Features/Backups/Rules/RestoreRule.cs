@@ -1,0 +1,66 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>
+/// Decides what an agent does after a restore was recorded in etcd. Each action follows from that record and the disk alone, so the
+/// restore completes without its client, and after any crash.
+/// </summary>
+internal static class RestoreRule
+{
+    private const long ShortReplay = 1L << 30;
+
+    /// <summary>Replace the data directory with the restored copy.</summary>
+    public static DutyStep Install { get; } = new(NodeAction.ChangeFiles, "InstallRestore");
+
+    /// <summary>Null when the restore does not concern this server, so that <see cref="NodeRule"/> decides.</summary>
+    public static DutyStep? Decide(NodeSituation s)
+    {
+        if (s.Restore is not { } restore)
+        {
+            return null;
+        }
+
+        var isPending = restore.IsPending(s.LastLeader);
+        var installs = isPending && restore.Node == s.Self;
+        var isOfAnotherSystem = s.Server.SystemIdentifier != restore.SystemIdentifier;
+
+        // A swap of directories that was cut short leaves no readable data directory. A damaged pg_control looks foreign.
+        // Another leader must stop before the installation, which collects the end of its WAL.
+        if (restore.Replaces(s.Server) || (isPending && s.Server.SystemIdentifier is null)
+            || (installs && (s.Server.HalfRewound || isOfAnotherSystem)))
+        {
+            return s.Server.PostmasterPid != 0 || s.HoldsLease ? new DutyStep(NodeAction.StopReplaced, ((IDataReplacement)restore).Cause)
+                : installs ? (s.Leader is null || s.Leader.Node == s.Self ? Install : NodeAction.None)
+                : !isPending && s.LeaderIsPrimary && !s.OperationRuns ? NodeAction.Rejoin
+                : NodeAction.None;
+        }
+
+        return installs && s is { IsForeign: false, Server: { PostmasterPid: 0, Role: NodeRole.Primary } } ? NodeAction.LeadAgain : null;
+    }
+
+    /// <summary>True when the former leader's agent reports a server that cannot accept writes. A hung primary could resume.</summary>
+    /// <param name="server">Null if the agent does not respond.</param>
+    public static bool ProvesFenced(PostgresStatus? server) =>
+        server is { Role: NodeRole.Standby } or { Deposed: true } or { PostmasterPid: 0, PortTaken: false };
+
+    /// <summary>The primary keeps its data until the restored data has been examined, unless it is the only node.</summary>
+    public static string? WhyNotInPlace(ClusterConfig config, string node, LastLeader? last) =>
+        last?.Node == node && config.Nodes.Count > 1 ? $"{node} has the primary's data, which a restore in place would overwrite" : null;
+
+    /// <summary>
+    /// The backup from which a standby of this upstream can be created; null when a base backup is better. A backup of an earlier timeline
+    /// could not be told from data that a restore has replaced.
+    /// </summary>
+    public static ClusterBackup? BackupForStandby(BackupCatalog catalog, RejoinUpstream upstream)
+    {
+        // The upstream may have removed the WAL before its oldest segment, so the archive must reach that far.
+        var range = RestorableRanges.Survey(catalog, upstream.History, null).Ranges.LastOrDefault(one => one.IsCurrent);
+        return catalog.SystemIdentifier == upstream.SystemIdentifier && range is { MissingSegment: null }
+            && Lsn.Parse(range.ToLsn) >= upstream.OldestWal
+            && catalog.Backups.First(one => one.Label == range.Backups[^1]) is var backup && backup.Timeline == upstream.History.Timeline
+            && Lsn.Parse(backup.StopLsn).BytesBehind(upstream.Position) <= Math.Max(backup.DatabaseBytes, ShortReplay)
+            ? backup
+            : null;
+    }
+}

@@ -1,0 +1,43 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>Reads the target of a restore as an operator types it, or copies it from a server log.</summary>
+internal static class RestoreTargetText
+{
+    // Quotes, also those of a word processor, and a byte order mark.
+    private static readonly char[] Wrapping = [.. "'\"\u2018\u2019\u201C\u201D\uFEFF"];
+
+    /// <summary>Returns the order with its target, and the target as it is shown before the confirmation.</summary>
+    /// <param name="zone">The zone of a time that has none.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
+    public static (RecoveryOrder Order, string Text) Read(RestoreRequest request, string id, DateTimeOffset now, TimeZoneInfo zone)
+    {
+        var order = new RecoveryOrder(id, RecoveryPurposes.Restore)
+        {
+            Timeline = request.Timeline, Label = request.Label, IsInPlace = request.InPlace, IsUndo = request.Undo ? true : null,
+        };
+        var text = request.To?.Trim().Trim(Wrapping).Trim();
+        return (text, request.RestorePoint) switch
+        {
+            (null, null) when request is { Undo: true, Timeline: null } => (order, "the last commit before the latest restore"),
+            _ when request.Undo => throw Invalid("the undo of a restore takes no target and no timeline"),
+            (null, null) or (not null, not null) => throw Invalid("specify either a target or the name of a restore point"),
+            (null, { } name) when name.Length == 0 || name.Any(char.IsControl) => throw Invalid("the name of the restore point is invalid"),
+            (null, { } name) => (order with { RestorePoint = name }, $"restore point '{name}'"),
+            _ when text!.Equals("latest", StringComparison.OrdinalIgnoreCase) => (order, "the end of the WAL"),
+            _ when Lsn.TryParse(text, out var lsn) => (order with { Lsn = lsn }, $"WAL position {lsn}"),
+            _ => OfTime(order, text, now, zone),
+        };
+    }
+
+    private static (RecoveryOrder, string) OfTime(RecoveryOrder order, string text, DateTimeOffset now, TimeZoneInfo zone)
+    {
+        var (time, isAssumed) = PastTimeText.Read(text, now, zone);
+        var shown = time.ToString("yyyy-MM-dd HH:mm:ss.FFFFFF zzz", CultureInfo.InvariantCulture)
+            + (isAssumed ? $" (time zone {zone.Id} assumed)" : "");
+        return time > now ? throw Invalid($"the target {shown} is in the future") : (order with { Time = time }, shown);
+    }
+
+    private static PgClusterException Invalid(string message) => new(Reason.InvalidArgument, message);
+}

@@ -1,0 +1,162 @@
+using System.Globalization;
+using PgCluster.Engine.Features.MajorUpgrade;
+
+namespace PgCluster.Engine.Features.Daemons;
+
+/// <summary>Tells daemons what to do, and waits for what becomes of it.</summary>
+internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer, TimeProvider time)
+{
+    /// <summary>Longest wait for a successor: for its start, for the work that has to end, and for the takeover.</summary>
+    public static readonly TimeSpan ReplacementTimeout = TimeSpan.FromMinutes(2);
+
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ToAnswer = TimeSpan.FromSeconds(5);
+
+    /// <summary>Lets a daemon start its successor, or shows that it could.</summary>
+    /// <param name="order">Upgrade or rehearse.</param>
+    /// <returns>
+    /// The process that was started: <see cref="DaemonState.Running"/> after an upgrade, <see cref="DaemonState.Rehearsed"/> after a
+    /// rehearsal.
+    /// </returns>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it came to nothing, and the daemon goes on.</exception>
+    public async Task<ClusterDaemon> StartSuccessorAsync(ObservedDaemon sighting, DaemonOrder order, CancellationToken cancellationToken)
+    {
+        var (daemon, wanted) = (sighting.Daemon, order.Kind == DaemonOrderKind.Upgrade ? DaemonState.Running : DaemonState.Rehearsed);
+        var before = (await observer.ObserveAsync(cancellationToken)).ObservedDaemons;
+        await peers.Daemons(sighting.Keeper).OrderAsync(daemon, order, cancellationToken);
+        var told = time.GetTimestamp();
+        while (true)
+        {
+            var now = (await observer.ObserveAsync(cancellationToken)).ObservedDaemons.Select(s => s.Daemon)
+                .Where(d => d.Machine == daemon.Machine && d.Name == daemon.Name).ToArray();
+            var others = now.Where(d => !before.Any(b => b.Daemon.IsSameProcessAs(d))).ToArray();
+            if (others.FirstOrDefault(d => d.StartedBy == daemon.Pid
+                && d.State is DaemonState.Running or DaemonState.Failed or DaemonState.Rehearsed) is { } successor)
+            {
+                return successor.State == wanted ? successor : throw new PgClusterException(
+                    Reason.PlanStale, string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"the successor of {daemon.Name} (pid {successor.Pid}) exited: "
+                            + $"{successor.Error ?? $"its state is {successor.State}"}"))
+                {
+                    Target = daemon.Name
+                };
+            }
+
+            // A service manager that was not told of the successor has started one more, which has followed that.
+            if (wanted == DaemonState.Running && others.FirstOrDefault(d => d.State == DaemonState.Running) is { } another)
+            {
+                return another;
+            }
+
+            // What it says may be about what it was told before, until it has heard this.
+            if (now.FirstOrDefault(d => d.IsSameProcessAs(daemon))?.Error is { } refused
+                && (refused != daemon.Error || time.GetElapsedTime(told) > ToAnswer))
+            {
+                throw new PgClusterException(
+                    Reason.PlanStale, $"{daemon.Name} did not start a successor: {refused}") { Target = daemon.Name };
+            }
+
+            await Task.Delay(BetweenLooks, time, cancellationToken);
+        }
+    }
+
+    /// <summary>Returns when a process has ended, with how many connections it had when it was last seen.</summary>
+    public async Task<int> UntilEndedAsync(ClusterDaemon daemon, CancellationToken cancellationToken)
+    {
+        var (connections, silentSince) = (daemon.Connections, (long?)null);
+        while (true)
+        {
+            var census = await observer.ObserveAsync(cancellationToken);
+            if (census.Alive.FirstOrDefault(d => d.IsSameProcessAs(daemon)) is { } still)
+            {
+                (connections, silentSince) = (still.Connections, null);
+            }
+            else if (census.Silent.Count == 0 || census.ObservedDaemons.Any(s => s.Daemon.Machine == daemon.Machine))
+            {
+                return connections;
+            }
+            else if (time.GetElapsedTime(silentSince ??= time.GetTimestamp()) > ToAnswer)
+            {
+                // Nobody is left there who could tell: the one that ended was the one that told.
+                return connections;
+            }
+
+            await Task.Delay(BetweenLooks, time, cancellationToken);
+        }
+    }
+
+    /// <summary>The daemons that anybody tells of, and who did not answer, in words.</summary>
+    public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> ListAsync(
+        CancellationToken cancellationToken)
+    {
+        var census = await observer.ObserveAsync(cancellationToken);
+        return ([.. census.ObservedDaemons.Select(s => s.Daemon).Where(d => d.State != DaemonState.Rehearsed)], census.Silent);
+    }
+
+    /// <summary>Starts the program of a daemon to see whether it could take over; the daemon goes on.</summary>
+    public async Task<DaemonRehearsal> RehearseAsync(ClusterDaemon daemon, CancellationToken cancellationToken)
+    {
+        var began = time.GetTimestamp();
+        using var budget = new TimeLimit(ReplacementTimeout, time, cancellationToken);
+        DaemonRehearsal Result(bool succeeded, string version, string detail) =>
+            new(
+                daemon.Cluster, daemon.Name, daemon.Machine, succeeded, daemon.Version, version,
+                time.GetElapsedTime(began).TotalMilliseconds, detail);
+        try
+        {
+            var successor = await StartSuccessorAsync(
+                await FindAsync(daemon, budget.Token), new DaemonOrder(DaemonOrderKind.Rehearse), budget.Token);
+            return Result(
+                true, successor.Version,
+                $"the successor can take over "
+                    + $"{(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "the daemon's work")}");
+        }
+        catch (PgClusterException e)
+        {
+            return Result(false, "", e.Message);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return Result(
+                false, "",
+                string.Create(CultureInfo.InvariantCulture, $"the dry run did not finish within {ReplacementTimeout.TotalSeconds:0} s"));
+        }
+    }
+
+    /// <summary>Lets a daemon end, and returns when it has.</summary>
+    /// <param name="drain">How long what its clients have begun may go on; null to end it as a SIGTERM does.</param>
+    /// <param name="timeout">How long it may take to end after that.</param>
+    /// <param name="cancellationToken">Ends the wait; the daemon ends all the same.</param>
+    /// <exception cref="PgClusterException">
+    /// It was not told; <see cref="Reason.StepTimeout"/>: it was, and has not ended in time.
+    /// </exception>
+    public async Task StopAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var budget = new TimeLimit((drain ?? TimeSpan.Zero) + timeout, time, cancellationToken);
+        try
+        {
+            var sighting = await FindAsync(daemon, budget.Token);
+            await peers.Daemons(sighting.Keeper).OrderAsync(
+                sighting.Daemon, drain is null ? new DaemonOrder(DaemonOrderKind.Stop) : new DaemonOrder(DaemonOrderKind.Drain, drain),
+                budget.Token);
+            await UntilEndedAsync(sighting.Daemon, budget.Token);
+        }
+        catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new PgClusterException(
+                Reason.StepTimeout,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine}) was asked to stop, "
+                        + $"but did not exit within {timeout.TotalSeconds:0.#} s"),
+                e) { Target = daemon.Name };
+        }
+    }
+
+    private async Task<ObservedDaemon> FindAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
+        (await observer.ObserveAsync(cancellationToken)).RunningDaemons.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
+        ?? throw new PgClusterException(Reason.PlanStale, string.Create(
+            CultureInfo.InvariantCulture,
+            $"pid {daemon.Pid} on {daemon.Machine} is no longer running as {daemon.Name}")) { Target = daemon.Name };
+}

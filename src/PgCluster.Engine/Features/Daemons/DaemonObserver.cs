@@ -1,0 +1,66 @@
+namespace PgCluster.Engine.Features.Daemons;
+
+/// <summary>Asks every agent, and every proxy that can be asked, for the daemons of its machine.</summary>
+internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, TimeProvider time)
+{
+    /// <summary>Whom it asks, each address once.</summary>
+    private readonly string[] _keepers =
+    [
+        .. config.Nodes.Select(n => n.Agent.ToString()).Concat(config.Poolers.Select(p => p.Keeper.ToString()))
+            .Distinct(StringComparer.Ordinal)
+    ];
+
+    /// <summary>Asks all at the same time; who does not answer in time is silent.</summary>
+    public async Task<DaemonList> ObserveAsync(CancellationToken cancellationToken)
+    {
+        var answers = await Task.WhenAll(_keepers.Select(keeper => AskAsync(keeper, cancellationToken)));
+        return new DaemonList(
+            [
+                .. answers.SelectMany(a => a.Daemons.Select(d => new ObservedDaemon(d, a.Keeper)))
+                    .GroupBy(s => (s.Daemon.Machine, s.Daemon.Name, s.Daemon.Pid, s.Daemon.StartTicks))
+                    .Select(same => same.MaxBy(s => s.Daemon.State)!)
+                    .OrderBy(s => s.Daemon.Machine, StringComparer.Ordinal).ThenBy(s => s.Daemon.Name, StringComparer.Ordinal)
+                    .ThenBy(s => s.Daemon.StartedAt),
+            ],
+            [.. answers.Select(a => a.Error).OfType<PgClusterException>()]);
+    }
+
+    private async Task<(string Keeper, IReadOnlyList<ClusterDaemon> Daemons, PgClusterException? Error)> AskAsync(
+        string keeper, CancellationToken cancellationToken)
+    {
+        using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
+        try
+        {
+            return (keeper, await peers.Daemons(keeper).ListAsync(budget.Token), null);
+        }
+        catch (PgClusterException e)
+        {
+            return (keeper, [], e);
+        }
+        catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
+        {
+            return (keeper, [],
+                new PgClusterException(Reason.AgentUnreachable, $"the daemon at {keeper} does not respond", e) { Target = keeper });
+        }
+    }
+}
+
+/// <summary>The daemons of a cluster, as far as anybody tells of them.</summary>
+/// <param name="ObservedDaemons">Each once, by machine and name.</param>
+/// <param name="Silent">Who did not answer, and why.</param>
+internal sealed record DaemonList(IReadOnlyList<ObservedDaemon> ObservedDaemons, IReadOnlyList<PgClusterException> Silent)
+{
+    /// <summary>Those that can be told something: what is left of others is not among them.</summary>
+    public IReadOnlyList<ObservedDaemon> RunningDaemons => [.. ObservedDaemons.Where(s => s.Daemon.State == DaemonState.Running)];
+
+    /// <summary>Those whose processes are there.</summary>
+    public IReadOnlyList<ClusterDaemon> Alive =>
+        [
+            .. ObservedDaemons.Select(s => s.Daemon)
+                .Where(d => d.State is DaemonState.Starting or DaemonState.Running or DaemonState.Draining)
+        ];
+}
+
+/// <summary>A daemon, and who can tell it something.</summary>
+/// <param name="Keeper">A keeper on its machine.</param>
+internal sealed record ObservedDaemon(ClusterDaemon Daemon, string Keeper);

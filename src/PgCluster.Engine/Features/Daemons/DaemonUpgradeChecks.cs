@@ -1,0 +1,68 @@
+using System.Globalization;
+using PgCluster.Engine.Features.MajorUpgrade;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Daemons;
+
+/// <summary>
+/// Decides which daemons are replaced by new processes, and in which order: every one is rehearsed before the first is replaced; proxies
+/// and observers come first, then the agents of standbys, and the primary's last, when everything else has shown that the new version
+/// works. Pure.
+/// </summary>
+internal static class DaemonUpgradeChecks
+{
+    public static (OperationPlan Plan, ClusterDaemon[] InOrder) Assess(ClusterView view, DaemonList census, DaemonUpgradeRequest request)
+    {
+        var chosen = Chosen(census, request).OrderBy(d => Rank(d.Name, view.Primary?.Name)).ThenBy(d => d.Name, StringComparer.Ordinal)
+            .ToArray();
+        PreflightCheck[] checks =
+        [
+            CommonChecks.Quorum(view),
+            CommonChecks.LockFree(view),
+            .. Unknown(census, request),
+            .. census.Silent.Select(
+                s => new PreflightCheck("KeeperAnswers", CheckStatus.Warning, s.Message, "the daemons on that host will not be upgraded")),
+            .. chosen.GroupBy(d => d.Name).Where(same => same.Count() > 1).Select(same => new PreflightCheck(
+                "OneOfEach", CheckStatus.Failed,
+                $"{same.Key} runs on {string.Join(" and ", same.Select(d => $"{d.Machine} (pid {d.Pid})"))}",
+                "stop the duplicate", Reason.PreflightFailed)),
+            .. chosen.Select(Followable),
+            .. census.Alive.Where(d => d.State != DaemonState.Running && chosen.Any(c => c.Name == d.Name)).Select(d => new PreflightCheck(
+                "NoneAtIt", CheckStatus.Failed, $"pid {d.Pid} of {d.Name} is {d.State}",
+                "wait until Get-PgDaemon shows that the process is running or has exited", Reason.LockHeld)),
+        ];
+        return (view.Judged(
+            OperationKinds.Upgrade, checks) with { Node = chosen.Length == 0 ? null : string.Join(",", chosen.Select(d => d.Name)) },
+            chosen);
+    }
+
+    /// <summary>The daemons at work that were asked for.</summary>
+    public static IEnumerable<ClusterDaemon> Chosen(DaemonList census, DaemonUpgradeRequest request) =>
+        census.RunningDaemons.Select(s => s.Daemon)
+            .Where(d => request.Names is null || request.Names.Contains(d.Name, StringComparer.OrdinalIgnoreCase));
+
+    private static IEnumerable<PreflightCheck> Unknown(DaemonList census, DaemonUpgradeRequest request) =>
+        (request.Names ?? [])
+            .Where(name => census.RunningDaemons.All(s => !string.Equals(s.Daemon.Name, name, StringComparison.OrdinalIgnoreCase)))
+            .Select(name => new PreflightCheck(
+                "DaemonKnown", CheckStatus.Failed,
+                $"no daemon named {name} is running; "
+                    + $"the running daemons are {string.Join(", ", census.RunningDaemons.Select(s => s.Daemon.Name))}",
+                "specify one of these daemons, or start the missing one", Reason.InvalidArgument));
+
+    private static PreflightCheck Followable(ClusterDaemon daemon) => daemon.CanBeFollowed
+        ? new("CanBeFollowed", CheckStatus.Passed, string.Create(
+            CultureInfo.InvariantCulture,
+            $"{daemon.Name} on {daemon.Machine} (pid {daemon.Pid}, {daemon.Version}) will be replaced by {daemon.Program}"))
+        : new("CanBeFollowed", CheckStatus.Failed,
+            $"{daemon.Name} on {daemon.Machine} cannot be upgraded in place because agent.handoff_directory is not set there",
+            "set agent.handoff_directory and restart the daemon once, or omit this daemon", Reason.NotSupportedHere);
+
+    private static int Rank(string name, string? primary) =>
+        (name.StartsWith("supervise-", StringComparison.Ordinal), name == $"supervise-{primary}") switch
+        {
+            (false, _) => 0,
+            (true, false) => 1,
+            _ => 2,
+        };
+}

@@ -1,0 +1,138 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Delegation;
+
+/// <summary>
+/// Runs the scheduled operations while this node is the primary. Each is started at most once, and each ends with a report in the
+/// history, also when it is skipped.
+/// </summary>
+internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, OperationHost host, ILogger logger)
+{
+    /// <summary>How late an operation may start. After that, the maintenance window for which it was scheduled may be over.</summary>
+    public static readonly TimeSpan Window = TimeSpan.FromMinutes(5);
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(5);
+
+    private readonly Dictionary<string, (string Error, long At)> _failures = [];
+    private volatile IReadOnlyList<(ScheduledOperation Operation, StoreEntry Entry)> _scheduled = [];
+
+    private IClusterStore Store => cluster.Store;
+
+    private TimeProvider Time => cluster.Time;
+
+    /// <summary>Runs until cancelled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var keys = new KeyLoop(Store, StoreKeys.Scheduled, isPrefix: true, cluster.Config.Agent.KeyRetryInterval, Time, _ => { });
+        await Task.WhenAll(
+            keys.RunAsync(async _ => _scheduled = await Schedule.ReadAsync(Store, cancellationToken), cancellationToken),
+            LoopAsync(cancellationToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task LoopAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await Task.Delay(Time.AlignToTick(cluster.Config.Agent.ProbeInterval), Time, cancellationToken);
+            foreach (var (due, entry) in _scheduled.Where(o => o.Operation.At <= Time.GetUtcNow()))
+            {
+                if (_failures.TryGetValue(due.Id, out var failure) && Time.GetElapsedTime(failure.At) < RetryInterval)
+                {
+                    continue;
+                }
+
+                try
+                {
+                    await TryAsync(due, entry, cancellationToken);
+                    _failures.Remove(due.Id);
+                }
+                catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+                {
+                    _failures[due.Id] = (e.Message, Time.GetTimestamp());
+                    LogDelayed(logger, e.Message);
+                }
+            }
+        }
+    }
+
+    private async Task TryAsync(ScheduledOperation due, StoreEntry entry, CancellationToken cancellationToken)
+    {
+        var state = await ClusterState.ReadAsync(Store, cluster.Config, cancellationToken);
+        var isLate = Time.GetUtcNow() > due.At + Window;
+        if (state.Leader?.Node != self || state.Lock is not null || (due.IsStarted && !isLate))
+        {
+            return;
+        }
+
+        var cause = _failures.TryGetValue(due.Id, out var failure) ? $": {failure.Error}" : "";
+        var skipped = due.IsStarted ? "its agent stopped while it was running; check the cluster with Test-PgCluster"
+            : due.From is { } from && from != self ? $"{self} has replaced {from} as the primary since it was scheduled"
+            : state.IsSuspended ? "the cluster is in maintenance mode"
+            : isLate ? $"it could not start within {DurationText.Format(Window)}{cause}"
+            : null;
+        if (skipped is not null)
+        {
+            await FinishAsync(due, entry, skipped, cancellationToken);
+            return;
+        }
+
+        var operation = Schedule.Create(cluster with { Caller = due.Certificate }, due);
+        var plan = await operation.PlanAsync(cancellationToken);
+        if (plan.Refusal is { } refusal)
+        {
+            throw refusal;
+        }
+
+        var started = plan.HasNothingToDo
+            ? null
+            : await Store.CommitAsync(
+                [StoreCondition.Unchanged(entry.Key, entry)], [Schedule.Put(due with { IsStarted = true })], cancellationToken);
+        if (started is { Succeeded: true } && operation.TryAdopt(plan with { Id = due.Id }))
+        {
+            await host.RunAsync(operation).WaitAsync(cancellationToken);
+            await Store.DeleteAsync(entry.Key, cancellationToken);
+        }
+        else if (started is null)
+        {
+            await FinishAsync(due, entry, error: null, cancellationToken);
+        }
+    }
+
+    /// <summary>Removes an operation that has not run here, and reports that unless it already has a report.</summary>
+    /// <param name="error">Null when there was nothing to do.</param>
+    private async Task FinishAsync(ScheduledOperation due, StoreEntry entry, string? error, CancellationToken cancellationToken)
+    {
+        var report = new OperationReport
+        {
+            Id = due.Id,
+            Kind = due.Kind,
+            Cluster = due.Cluster,
+            Outcome = error is null ? OperationOutcome.Succeeded
+                : due.IsStarted ? OperationOutcome.NeedsOperator
+                : OperationOutcome.RolledBack,
+            OldPrimary = self,
+            NewPrimary = self,
+            Why = Schedule.WhyOf(due) + (error is null ? "; there was nothing to do" : ""),
+            Actor = due.Actor,
+            Certificate = due.Certificate,
+            Steps = [],
+            StartedAt = Time.GetUtcNow(),
+            Error = error is null ? null : $"the scheduled {due.Kind} {(due.IsStarted ? "has no result" : "was skipped")}: {error}",
+            ErrorReason = error is null ? null : Reason.PlanStale,
+        };
+        var key = StoreKeys.History + due.Id;
+        await Store.CommitAsync(
+            [StoreCondition.Unchanged(entry.Key, entry)],
+            [
+                new StoreOperation.Delete(entry.Key),
+                .. await Store.GetAsync(key, cancellationToken) is null
+                    ? [new StoreOperation.Put(key, OperationHistory.ToJson(report))]
+                    : Array.Empty<StoreOperation>(),
+            ],
+            cancellationToken);
+    }
+
+    [LoggerMessage(2410, LogLevel.Warning, "Could not start a scheduled operation; retrying: {Error}")]
+    private static partial void LogDelayed(ILogger logger, string error);
+}

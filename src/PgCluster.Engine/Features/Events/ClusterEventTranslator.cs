@@ -1,0 +1,433 @@
+using System.Globalization;
+using PgCluster.Engine.Health;
+
+namespace PgCluster.Engine.Features.Events;
+
+/// <summary>
+/// Turns what changes in the store into what happened to the cluster. It remembers what it was told and nothing else: the same events at
+/// the same moments give the same records. One caller at a time.
+/// </summary>
+/// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
+internal sealed class ClusterEventTranslator(ClusterConfig config)
+{
+    private readonly Dictionary<string, StoreEntry> _members = new(StringComparer.Ordinal);
+    private readonly string _primaryKey = config.Etcd.PrimaryKey;
+    private readonly Dictionary<string, long> _known = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, HealthState> _health = new(StringComparer.Ordinal);
+    private readonly PauseTranslator _pauses = new();
+    private readonly List<ClusterEvent> _out = [];
+    private LeaderRecord? _leader;
+    private DateTimeOffset? _leaderSince;
+    private DateTimeOffset? _leaderlessSince;
+    private (LeaderRecord Leader, long Revision)? _vacated;
+    private OperationDecision? _decision;
+    private ClusterSuspension? _suspension;
+    private string? _primary;
+    private long _revision;
+    private long _listed;
+    private DateTimeOffset _now;
+
+    /// <summary>The nodes that the cluster has now.</summary>
+    public IReadOnlyList<NodeConfig> Nodes { get; private set; } = config.Nodes;
+
+    /// <summary>Takes over how everything stands; the first event of a watch.</summary>
+    /// <param name="everything">Every key of the cluster.</param>
+    /// <param name="now">The moment.</param>
+    public ClusterEvent Begin(StoreRange everything, DateTimeOffset now)
+    {
+        _now = now;
+        foreach (var entry in everything.Entries)
+        {
+            Put(entry);
+        }
+
+        // The initial state produces no events, and its age is unknown.
+        _out.Clear();
+        _leaderSince = null;
+        _revision = _listed = everything.Revision;
+        var words = new[]
+        {
+            _leader is null ? "there is no leader" : Leads(_leader),
+            _primary is null ? "no primary is published" : $"the primary is {Named(_primary)}",
+            _suspension is null
+                ? ""
+                : $"automatic failover is suspended by {_suspension.Owner} until {_suspension.Until.ToUniversalTime():u}",
+            _pauses.Paused.Any() ? $"paused poolers: {string.Join(", ", _pauses.Paused)}" : "",
+        };
+        return Event(ClusterEventKind.Current) with { Node = _leader?.Node, Evidence = string.Join("; ", words.Where(w => w.Length > 0)) };
+    }
+
+    /// <summary>What a change of the store means; often nothing. A gap is to be followed by <see cref="Resume"/>.</summary>
+    public IReadOnlyList<ClusterEvent> Take(StoreEvent change, DateTimeOffset now)
+    {
+        _now = now;
+        if (change is not StoreEvent.Gap)
+        {
+            // What everything was read after: it is known already, or was undone since.
+            if (change.Revision <= _listed)
+            {
+                return [];
+            }
+
+            // A leader that leaves and its reason are one transaction: they come one after the other with one revision.
+            if (_vacated is { Revision: var vacated } && vacated != change.Revision)
+            {
+                Vacated(null);
+            }
+        }
+
+        if (change is StoreEvent.Gap { WentBack: true })
+        {
+            (_revision, _listed) = (0, 0);
+        }
+
+        _revision = Math.Max(_revision, change.Revision);
+        switch (change)
+        {
+            case StoreEvent.Put put:
+                LoseSilentLeader(put.Entry);
+                Put(put.Entry);
+                break;
+            case StoreEvent.Delete delete:
+                Delete(delete.Key, delete.Revision);
+                break;
+            default:
+                _out.Add(Event(ClusterEventKind.Gap) with
+                {
+                    Evidence = string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"events up to etcd revision {change.Revision} were missed; the next events show the net changes"),
+                });
+                break;
+        }
+
+        return Flush();
+    }
+
+    /// <summary>
+    /// After a gap, or whenever everything was read again: what differs from what is known, as if each difference had just happened.
+    /// </summary>
+    public IReadOnlyList<ClusterEvent> Resume(StoreRange everything, DateTimeOffset now)
+    {
+        _now = now;
+        _listed = Math.Max(_listed, everything.Revision);
+        foreach (var gone in _known.Keys.Except(everything.Entries.Select(e => e.Key), StringComparer.Ordinal).Order(StringComparer.Ordinal)
+            .ToArray())
+        {
+            Delete(gone, everything.Revision);
+        }
+
+        foreach (var entry in everything.Entries.Where(e => e.ModRevision != _known.GetValueOrDefault(e.Key)).OrderBy(e => e.ModRevision))
+        {
+            Put(entry);
+        }
+
+        _revision = Math.Max(_revision, everything.Revision);
+        Vacated(null);
+        return Flush();
+    }
+
+    /// <summary>Nothing more came for a while: what waited for it has happened without.</summary>
+    public IReadOnlyList<ClusterEvent> Settle(DateTimeOffset now)
+    {
+        _now = now;
+        Vacated(null);
+        return Flush();
+    }
+
+    /// <summary>What the observers agree on now; the first time it is only noted.</summary>
+    public IReadOnlyList<ClusterEvent> Look(ConsensusView consensus, DateTimeOffset now)
+    {
+        _now = now;
+        foreach (var verdict in consensus.Verdicts)
+        {
+            var before = _health.TryGetValue(verdict.Node, out var known) ? known : (HealthState?)null;
+            _health[verdict.Node] = verdict.State;
+            if (before is { } was && was != verdict.State)
+            {
+                _out.Add(Event(ClusterEventKind.HealthChanged) with
+                {
+                    Node = verdict.Node,
+                    Health = verdict.State,
+                    Evidence = $"{verdict}; it was {was} before"
+                });
+            }
+        }
+
+        return Flush();
+    }
+
+    private void Put(StoreEntry entry)
+    {
+        _known[entry.Key] = entry.ModRevision;
+        if (entry.Key.StartsWith(StoreKeys.Members, StringComparison.Ordinal))
+        {
+            _members[entry.Key] = entry;
+            Overlay();
+        }
+        else if (entry.Key == _primaryKey)
+        {
+            Published(entry.Value);
+        }
+        else if (entry.Key == StoreKeys.Leader)
+        {
+            Led(LeaderRecord.FromJson(entry.Value));
+        }
+        else if (entry.Key == StoreKeys.LastLeader)
+        {
+            if (_vacated is { } gone && LastLeader.FromJson(entry.Value) is { Left: { } why } last && last.Term == gone.Leader.Term)
+            {
+                // The standbys write the reason for a leader whose standby lease has expired.
+                Vacated(last.IsRevoked == true ? null : why);
+            }
+        }
+        else if (entry.Key == StoreKeys.Operation)
+        {
+            Decided(OperationDecision.FromJson(entry.Value));
+        }
+        else if (entry.Key == StoreKeys.Suspended)
+        {
+            Suspended(Suspension.FromJson(entry.Value));
+        }
+        else if (entry.Key.StartsWith(StoreKeys.Poolers, StringComparison.Ordinal))
+        {
+            _out.AddRange(_pauses.Take(entry.Value, Event));
+        }
+        else if (entry.Key.StartsWith(StoreKeys.History, StringComparison.Ordinal) && OperationHistory.FromJson(entry.Value) is { } report)
+        {
+            Ended(report);
+        }
+    }
+
+    private void Delete(string key, long revision)
+    {
+        _known.Remove(key);
+        if (_members.Remove(key))
+        {
+            Overlay();
+        }
+        else if (key == _primaryKey && _primary is { } address)
+        {
+            _primary = null;
+            _out.Add(Event(ClusterEventKind.PrimaryRemoved) with
+            {
+                Node = NodeAt(address),
+                Evidence = $"{Named(address)} is no longer published as the primary",
+            });
+        }
+        else if (key == StoreKeys.Leader && _leader is { } leader)
+        {
+            _leader = null;
+            _vacated = (leader, revision);
+        }
+        else if (key == StoreKeys.Suspended && _suspension is { } suspension)
+        {
+            _suspension = null;
+            var ownTime = _now >= suspension.Until - TimeSpan.FromSeconds(1);
+            _out.Add(Event(ClusterEventKind.SuspensionEnded) with
+            {
+                Why = suspension.Why,
+                DurationSeconds = (_now - suspension.Since).TotalSeconds,
+                Evidence = ownTime
+                    ? $"maintenance mode set by {suspension.Owner} expired"
+                    : $"maintenance mode ended early; {suspension.Owner} had set it until {suspension.Until.ToUniversalTime():u}",
+            });
+        }
+    }
+
+    private void Led(LeaderRecord? record)
+    {
+        if (record is null)
+        {
+            return;
+        }
+
+        var before = _leader;
+        _leader = record;
+        if (before?.Term == record.Term)
+        {
+            if (record.YieldsTo is { } operation && before.YieldsTo != operation)
+            {
+                _out.Add(Event(ClusterEventKind.LeaderYields) with
+                {
+                    Node = record.Node,
+                    Operation = operation,
+                    Evidence = $"{record.Node} has stopped PostgreSQL so that the target of the planned failover can be promoted"
+                });
+            }
+
+            return;
+        }
+
+        var led = Since(_leaderSince);
+        _out.Add(Event(ClusterEventKind.LeaderTaken) with
+        {
+            Node = record.Node,
+            DurationSeconds = before is null ? Since(_leaderlessSince) : null,
+            Evidence = before is null ? Leads(record)
+                : led is { } seconds
+                    ? string.Create(CultureInfo.InvariantCulture, $"{Leads(record)}; {before.Node} was the leader for {seconds:0.000} s")
+                    : $"{Leads(record)}; the previous leader was {before.Node}",
+        });
+        _leaderSince = _now;
+        _leaderlessSince = null;
+    }
+
+    /// <summary>
+    /// An election's winner may replace the key before etcd deletes it. Not after a gap: the leader may have yielded in it.
+    /// </summary>
+    private void LoseSilentLeader(StoreEntry entry)
+    {
+        if (entry.Key == StoreKeys.Leader && _leader is { YieldsTo: null } silent
+            && LeaderRecord.FromJson(entry.Value) is { } next && next.Node != silent.Node)
+        {
+            _vacated = (silent, entry.ModRevision);
+            Vacated(null);
+        }
+    }
+
+    /// <summary>The leader is gone for sure, and this is all that will be known of why.</summary>
+    private void Vacated(string? why)
+    {
+        if (_vacated is not { } gone)
+        {
+            return;
+        }
+
+        _vacated = null;
+        _out.Add(new ClusterEvent
+        {
+            Cluster = config.Name,
+            Kind = why is null ? ClusterEventKind.LeaderLost : ClusterEventKind.LeaderGivenBack,
+            Node = gone.Leader.Node,
+            Why = why ?? "",
+            DurationSeconds = Since(_leaderSince),
+            Evidence = why is null
+                ? $"the leader lease of {gone.Leader.Node} expired"
+                : $"{gone.Leader.Node} released the leader lease",
+            Revision = gone.Revision,
+            ObservedAt = _now,
+        });
+        _leaderSince = null;
+        _leaderlessSince = _now;
+    }
+
+    private void Published(string address)
+    {
+        var before = _primary;
+        _primary = address;
+        if (before != address)
+        {
+            // The failovers of an external manager leave no entry in the history. A planned one holds the cluster's lock.
+            var isUnplanned = !config.Manager.Has(ManagerCapability.Elections) && before is not null
+                && !_known.Keys.Any(key => key.StartsWith(new StoreKeys(_primaryKey).Lock, StringComparison.Ordinal));
+            _out.Add(Event(ClusterEventKind.PrimaryPublished) with
+            {
+                Condition = isUnplanned ? ClusterCondition.UnplannedFailover : null,
+                OldPrimary = isUnplanned ? NodeAt(before!) : null,
+                Node = NodeAt(address),
+                Evidence = before is null
+                    ? $"the primary is {Named(address)}"
+                    : $"the primary changed from {Named(before)} to {Named(address)}",
+            });
+        }
+    }
+
+    private void Decided(OperationDecision? decision)
+    {
+        if (decision is null || decision == _decision)
+        {
+            return;
+        }
+
+        var before = _decision;
+        _decision = decision;
+        if (before?.Id != decision.Id)
+        {
+            _out.Add(Event(ClusterEventKind.OperationBegan) with
+            {
+                Node = decision.Target,
+                Operation = decision.Id,
+                Evidence = decision.From is null
+                    ? $"a failover to {decision.Target} began"
+                    : $"a failover from {decision.From} to {decision.Target} began",
+            });
+        }
+
+        if (decision.State != DecisionState.Running && (before?.Id != decision.Id || before.State != decision.State))
+        {
+            _out.Add(Event(ClusterEventKind.OperationDecided) with
+            {
+                Node = decision.State == DecisionState.Promoted ? decision.Target : decision.From,
+                Operation = decision.Id,
+                Evidence = decision.State == DecisionState.Promoted
+                    ? $"the failover passed the point of no return: {decision.Target} becomes the primary"
+                    : $"the failover was canceled{(decision.From is { } from ? $": {from} stays the primary" : "")}",
+            });
+        }
+    }
+
+    private void Ended(OperationReport report) => _out.Add(Event(ClusterEventKind.OperationEnded) with
+    {
+        Node = report.Node ?? report.NewPrimary,
+        Operation = report.Id,
+        OperationKind = report.Kind,
+        OldPrimary = report.OldPrimary,
+        Outcome = report.Outcome,
+        Actor = report.Actor.Length > 0 ? report.Actor : null,
+        Why = report.Why,
+        DurationSeconds = report.DurationSeconds,
+        Evidence = $"{(report.Kind == OperationKinds.Takeover ? "automatic failover" : report.Kind)}: {report.Outcome}{Moved(report)}"
+            + (report.Error is { } error ? $": {error}" : ""),
+    });
+
+    private void Suspended(ClusterSuspension? suspension)
+    {
+        if (suspension is null || suspension == _suspension)
+        {
+            return;
+        }
+
+        var before = _suspension;
+        _suspension = suspension;
+        _out.Add(Event(ClusterEventKind.SuspensionBegan) with
+        {
+            Actor = suspension.Owner,
+            Why = suspension.Why,
+            Evidence = $"maintenance mode{(before is null ? "" : " changed")}: automatic failover is suspended until "
+                + $"{suspension.Until.ToUniversalTime():u}",
+        });
+    }
+
+    private ClusterEvent Event(ClusterEventKind kind) =>
+        new() { Cluster = config.Name, Kind = kind, Revision = _revision, ObservedAt = _now };
+
+    private double? Since(DateTimeOffset? moment) => moment is { } then ? (_now - then).TotalSeconds : null;
+
+    private void Overlay() => Nodes = MemberOverlay.Apply(config, Members.From([.. _members.Values])).Nodes;
+
+    private string? NodeAt(string address) =>
+        PrimaryAddress.TryParse(address, out var parsed)
+            ? Nodes.FirstOrDefault(n => n.Host == parsed.Host && n.Port == parsed.Port)?.Name
+            : null;
+
+    private string Named(string address) => NodeAt(address) is { } node ? $"{node} ({address})" : address;
+
+    // The record's timeline is omitted: the promotion that follows begins a new one.
+    private static string Leads(LeaderRecord leader) => $"{leader.Node} is the leader";
+
+    private static string Moved(OperationReport report) => (report.OldPrimary, report.NewPrimary) switch
+    {
+        (null, null) => "",
+        (var old, var now) when old == now => $", {now} is the primary",
+        (null, var now) => $", {now} is the primary",
+        var (old, now) => now is null ? $", {old} is no longer the primary" : $", the primary moved from {old} to {now}",
+    };
+
+    private List<ClusterEvent> Flush()
+    {
+        var events = _out.ToList();
+        _out.Clear();
+        return events;
+    }
+}

@@ -1,0 +1,153 @@
+using System.Globalization;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Features.Maintenance;
+
+/// <summary>
+/// Decides whether a node may be brought back, and how. Pure: everything it knows is in the view and in what the node's agent found.
+/// </summary>
+internal static class RepairChecks
+{
+    /// <summary>Why the node's agent need not be asked, or null when it has to be: the plan then needs what it finds.</summary>
+    public static RepairPlan? BeforeInspection(ClusterView view, RepairRequest request)
+    {
+        var plan = Plan(view, request, Checks(view, request));
+        var checks = plan.Operation.Checks;
+        var streams = Streams(view, request.Node);
+        if (checks.All(c => c.Status != CheckStatus.Failed) && !(streams && request.Method != RepairMethod.Clone))
+        {
+            return null;
+        }
+
+        return plan with
+        {
+            Needed = !streams,
+            Why = streams ? $"it streams from {view.Nodes.First(n => n.Name == request.Node).Node.Upstream}"
+                : checks.First(c => c.Status == CheckStatus.Failed).Evidence,
+        };
+    }
+
+    /// <summary>The plan from what the node's agent found.</summary>
+    public static RepairPlan Assess(ClusterView view, RepairRequest request, RejoinInspection found)
+    {
+        var decided = RejoinRule.Decide(found.Situation, RejoinOrder.OptionsOf(request.Method, request.KeepCopy));
+        var leader = view.Primary!.Name;
+        PreflightCheck[] checks =
+        [
+            .. Checks(view, request),
+            decided.Method == RejoinMethod.Impossible
+                ? new(
+                    "CanComeBack", CheckStatus.Failed,
+                    $"{request.Node} cannot rejoin as a standby of {leader} with method {request.Method}: {decided.Why}",
+                    "try another -Method; Get-Help about_PgGuide_troubleshooting lists the requirements of a base backup")
+                : new("CanComeBack", CheckStatus.Passed, $"{decided.Method}: {decided.Why}"),
+            .. Limits(view, request.Node),
+            .. Waiting(view, request.Node, decided.Method),
+        ];
+        return Plan(view, request, checks) with
+        {
+            Needed = true,
+            Method = decided.Method switch
+            {
+                RejoinMethod.Follow => RepairMethod.Follow,
+                RejoinMethod.Rewind => RepairMethod.Rewind,
+                RejoinMethod.Clone => RepairMethod.Clone,
+                _ => null,
+            },
+            Why = decided.Why,
+            ForkLsn = decided.Fork?.ToString(),
+            Timeline = found.Situation.Node is { HasData: true } node ? node.History.Timeline : 0,
+            UpstreamTimeline = found.Situation.Upstream.History.Timeline,
+            DiscardedBytes = decided.DiscardedBytes,
+            DiscardedFrom = decided.DiscardedFrom?.ToString(),
+            DiscardedTo = decided.DiscardedTo?.ToString(),
+            CopyBytes = found.CopyBytes,
+            KeepCopy = decided.KeepCopy,
+        };
+    }
+
+    /// <summary>True when the node streams from the one primary, on its timeline.</summary>
+    internal static bool Streams(ClusterView view, string node) => view.Primary is { } primary
+        && view.Nodes.FirstOrDefault(n => n.Name == node)?.Node is { Role: NodeRole.Standby, State: NodeState.Running } standby
+        && (standby.Upstream == primary.Name || standby.ReplicateFrom.Contains(standby.Upstream))
+        && standby.Timeline >= primary.Node.Timeline;
+
+    private static RepairPlan Plan(ClusterView view, RepairRequest request, IReadOnlyList<PreflightCheck> checks) => new()
+    {
+        Cluster = view.Cluster,
+        Name = request.Node,
+        Upstream = view.Primary?.Name,
+        KeepCopy = request.KeepCopy,
+        Operation = view.Judged(OperationKinds.Repair, checks, request.Node) with { Node = request.Node },
+    };
+
+    private static PreflightCheck[] Checks(ClusterView view, RepairRequest request) =>
+    [
+        CommonChecks.Quorum(view),
+        CommonChecks.LockFree(view),
+        CommonChecks.NodeKnown(view, request.Node),
+        Leader(view, request.Node),
+        .. Agent(view, request.Node),
+        .. view.Manager.CheckRepair(view, request.Node),
+    ];
+
+    private static PreflightCheck Leader(ClusterView view, string node)
+    {
+        var leads = view.Manager.LeaderOf(view);
+        if (leads == node || view.Primary?.Name == node)
+        {
+            return new(
+                "LeadsNot", CheckStatus.Failed, $"{node} is the leader",
+                "only a standby can be repaired; run Invoke-PgFailover to move the primary first", Reason.NodeNeeded);
+        }
+
+        var leadership = view.Manager.Has(ManagerCapability.Elections)
+            ? "holds the leader lease"
+            : $"is the primary according to {view.Manager.Kind}";
+        return view.Primary switch
+        {
+            null => new("Leader", CheckStatus.Failed, "there is no primary that the node could stream from",
+                $"run {view.Manager.PromotionDiagnosis} to see why no node is promoted", Reason.NoPrimary),
+            { } primary when leads != primary.Name => new("Leader", CheckStatus.Failed,
+                $"{primary.Name} runs as the primary, but {leads ?? "no node"} {leadership}",
+                "wait until the primary and the leader are the same node", Reason.NoPrimary),
+            { } primary => new("Leader", CheckStatus.Passed,
+                string.Create(CultureInfo.InvariantCulture, $"{primary.Name} is the leader on timeline {primary.Node.Timeline}")),
+        };
+    }
+
+    private static IEnumerable<PreflightCheck> Agent(ClusterView view, string node)
+    {
+        if (view.Nodes.FirstOrDefault(n => n.Name == node) is { Postgres: null } silent)
+        {
+            yield return new("AgentAnswers", CheckStatus.Failed, $"the agent of {node} does not respond: {silent.Node.Evidence}",
+                $"start pgcluster supervise on {node}; the agent performs the repair", Reason.AgentUnreachable);
+        }
+    }
+
+    private static IEnumerable<PreflightCheck> Limits(ClusterView view, string node)
+    {
+        if (view.Nodes.FirstOrDefault(n => n.Name == node)?.Postgres is { } server && view.Primary?.Postgres is { } primary
+            && StandbyLimits.Compare(
+                new RestartNode(node, false, false, server.HotStandbyLimits, server.PendingSettings).LimitsWhen(true),
+                primary.HotStandbyLimits) is { Count: > 0 } shortages)
+        {
+            yield return new(
+                "Limits", CheckStatus.Warning, $"{node} has {string.Join("; ", shortages)}",
+                "the agent will raise the setting, because the standby would not start otherwise");
+        }
+    }
+
+    private static IEnumerable<PreflightCheck> Waiting(ClusterView view, string node, RejoinMethod method)
+    {
+        if (method != RejoinMethod.Follow
+            && view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.SyncState is SyncState.Sync or SyncState.Quorum)
+        {
+            yield return new("Synchronous", CheckStatus.Warning, $"{node} is a synchronous standby and is unavailable during the repair",
+                view.Manager.Has(ManagerCapability.StopsSuspendedNodes)
+                    ? "commits will wait for the remaining synchronous standbys"
+                    : "commits will wait for the remaining synchronous standbys; run Suspend-PgClusterNode first");
+        }
+    }
+}

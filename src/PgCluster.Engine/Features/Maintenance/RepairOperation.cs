@@ -1,0 +1,123 @@
+using System.Globalization;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Features.Maintenance;
+
+/// <summary>
+/// Has a node's agent bring its server back as a standby. A run that is stopped leaves the node to its agent, or to another repair.
+/// </summary>
+internal sealed class RepairOperation(ClusterScope cluster, RepairRequest request)
+    : ClusterOperation(cluster, request.Why, request.Actor), IOperation<RepairPlan>
+{
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
+
+    private RepairPlan? _judged;
+
+    public RepairPlan Details => _judged! with { Operation = Plan };
+
+    protected override string NothingToDo => $"{request.Node} needs no repair: {Details.Why}";
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        var view = await Observer.ObserveAsync(cancellationToken);
+        return Decide(RepairChecks.BeforeInspection(view, request)
+            ?? RepairChecks.Assess(view, request, await InspectAsync(view.Primary!.Name, cancellationToken)));
+    }
+
+    public OperationPlan Decide(RepairPlan judged) => CreatePlan((_judged = judged).Operation, () =>
+    {
+        if (judged is not { Method: { } method, Name: var node, Upstream: var leader })
+        {
+            return;
+        }
+
+        var (name, text, budget) = method switch
+        {
+            RepairMethod.Rewind =>
+                ("rewind", $"rewind {node} with pg_rewind and start it as a standby of {leader}", UnlimitedTimeout),
+            RepairMethod.Clone => ("clone", $"replace the data directory of {node} with a base backup of {leader}", UnlimitedTimeout),
+            _ => ("follow", $"start {node} as a standby of {leader}", Options.RestartTimeout + Options.FollowTimeout),
+        };
+        LockStep();
+        Step("recheck", $"verify that {leader} is still the leader", null, Options.HealthCheckTimeout, Guarded(RecheckAsync));
+        Step(name, text, [node], budget, Guarded(BringBackAsync), lasting: true);
+        var upstreams = string.Join(" or ", Config.Nodes.Where(n => n.Name == node).SelectMany(n => n.ReplicateFrom).Union([leader]));
+        Step("stream", $"wait until {node} streams from {upstreams}", [node], Options.FollowTimeout, Guarded(StreamAsync));
+    });
+
+    protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
+    {
+        var report = await base.RunStepsAsync(observer, cancellationToken);
+        return report with { Timeline = Details.UpstreamTimeline };
+    }
+
+    private async Task<RejoinInspection> InspectAsync(string leader, CancellationToken cancellationToken)
+    {
+        using var budget = new TimeLimit(Options.FollowTimeout, Time, cancellationToken);
+        try
+        {
+            return await Peers.Node(request.Node).InspectRejoinAsync(AddressOf(leader), budget.Token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new PgClusterException(Reason.StepTimeout, string.Create(
+                CultureInfo.InvariantCulture,
+                $"the agent of {request.Node} did not finish inspecting the node within {Options.FollowTimeout.TotalSeconds:0.###} s "
+                    + $"(failover.follow_timeout)")) { Target = request.Node };
+        }
+    }
+
+    private async Task<string> RecheckAsync(CancellationToken cancellationToken)
+    {
+        if (!Config.Manager.Has(ManagerCapability.Elections))
+        {
+            var primary = await ServerOfAsync(Details.Upstream!, cancellationToken);
+            return primary is { Role: NodeRole.Primary, State: NodeState.Running } && primary.Timeline == Details.UpstreamTimeline
+                ? string.Create(CultureInfo.InvariantCulture, $"{Details.Upstream} is the primary on timeline {primary.Timeline}")
+                : throw new PgClusterException(
+                    Reason.PlanStale,
+                    $"{Details.Upstream} is now {primary.Role} and {primary.State} on timeline {primary.Timeline}, "
+                        + $"but the plan is for timeline {Details.UpstreamTimeline}") { Target = Details.Name };
+        }
+
+        var leader = await Store.GetLeaderAsync(cancellationToken);
+        return leader?.Node == Details.Upstream && leader!.Timeline == Details.UpstreamTimeline
+            ? string.Create(CultureInfo.InvariantCulture, $"{leader.Node} is the leader on timeline {leader.Timeline}")
+            : throw new PgClusterException(
+                Reason.PlanStale,
+                $"{leader?.Node ?? "no node"} is the leader now{(leader is null ? "" : $", on timeline {leader.Timeline}")}, "
+                    + $"but the plan is for a standby of {Details.Upstream} on timeline {Details.UpstreamTimeline}")
+            { Target = Details.Name };
+    }
+
+    private async Task<string> BringBackAsync(CancellationToken cancellationToken)
+    {
+        var order = new RejoinOrder(
+            request.Method,
+            Details.Method switch
+            {
+                RepairMethod.Follow => RejoinMethod.Follow,
+                RepairMethod.Rewind => RejoinMethod.Rewind,
+                _ => RejoinMethod.Clone
+            },
+            Details.DiscardedBytes, Details.KeepCopy);
+        var outcome = await Peers.Node(Details.Name).RejoinAsync(Token, AddressOf(Details.Upstream!), order, cancellationToken);
+        return $"{outcome.Method}: {Details.Why}{(outcome.KeptDirectory is { } kept ? $"; the discarded data is kept in {kept}" : "")}";
+    }
+
+    private async Task<string> StreamAsync(CancellationToken cancellationToken)
+    {
+        var slots = new SlotWait(Cluster, Options.FollowTimeout);
+        while (true)
+        {
+            var now = await ServerOfAsync(Details.Name, cancellationToken);
+            if (now.IsReplayingDelayed || CascadeRule.Follows(Config, Details.Name, now, Details.Upstream!, Details.UpstreamTimeline))
+            {
+                return await slots.FinishAsync([Details.Name], now.Evidence, cancellationToken);
+            }
+
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
+        }
+    }
+}

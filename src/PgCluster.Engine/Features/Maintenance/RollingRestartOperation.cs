@@ -1,0 +1,189 @@
+using System.Globalization;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Poolers;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Features.Maintenance;
+
+/// <summary>An operation that restarts servers one at a time, and stops at the first that does not come back.</summary>
+internal abstract class RollingRestartOperation(ClusterScope cluster, string why, string actor) : ClusterOperation(cluster, why, actor)
+{
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
+
+    private PoolerGroup? _poolers;
+    private LeaderRecord? _leader;
+    private int _synchronous;
+    private PlannedPause? _pause;
+    private double? _pausedSeconds;
+
+    protected string Primary => Plan.From!;
+
+    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck step has not run yet");
+
+    private PlannedPause Pause => _pause ?? throw new InvalidOperationException("the recheck step has not run yet");
+
+    // An automatic failover in this term pauses under the same id. If the primary does not come back, the next leader can therefore
+    // resume the poolers.
+    private string PauseId =>
+        PromotionPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck step has not run yet"));
+
+    // The agent keeps its own budgets; this one only has to be longer than they are.
+    private TimeSpan ToRestart => CheckpointTimeout + Options.RestartTimeout + Options.FollowTimeout;
+
+    protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
+    {
+        var report = await base.RunStepsAsync(observer, cancellationToken);
+        return report with { NewPrimary = await LeaderNowAsync() ?? Primary, PausedSeconds = _pausedSeconds ?? report.PausedSeconds };
+    }
+
+    /// <summary>Adds the steps that acquire the lock and verify that <see cref="OperationPlan.Targets"/> can still be restarted.</summary>
+    protected void LockAndRecheckSteps(ClusterView view)
+    {
+        LockStep();
+        Step("recheck", "verify that the cluster has not changed since planning", null, Options.HealthCheckTimeout,
+            Guarded(ct => RecheckAsync(PoolersToPause(view), ct)));
+    }
+
+    /// <param name="isIrreversible">False if the undo of an earlier step reverts the restarts.</param>
+    protected void RestartSteps(ClusterView view, RestartSequence sequence, bool isIrreversible)
+    {
+        var poolers = PoolersToPause(view);
+        string[] standbys = [.. view.Nodes.Where(n => n.Node is { Role: NodeRole.Standby, State: NodeState.Running }).Select(n => n.Name)];
+        foreach (var (node, reason) in sequence.Nodes)
+        {
+            if (node == Primary)
+            {
+                Step(StepNames.Wait, "wait for sessions that would block the pause (other clients are served)", poolers,
+                    PlannedPause.StepTimeout(Options), Guarded(ct => Pause.WaitForBlockersAsync(ct)));
+                CheckpointStep(node);
+                Step(StepNames.Pause, "pause the poolers (clients wait)", poolers, PlannedPause.StepTimeout(Options),
+                    Guarded(ct => Pause.PauseAsync(PauseId, Actor, token => CheckpointAsync(node, token), ct)),
+                    undo: ("resume the poolers", ct => ResumeAsync(poolers, ct)));
+            }
+
+            Step(StepNames.Restart, $"restart {node}: {reason}", [node], ToRestart, _ => RestartAsync(node), lasting: isIrreversible);
+            if (node == Primary)
+            {
+                Step(StepNames.Resume, "resume the poolers", poolers, Options.ResumeTimeout, ct => ResumeAsync(poolers, ct));
+                Step("stream", $"wait until the standbys stream from {node} again and synchronous replication is restored", standbys,
+                    Options.FollowTimeout, Guarded(ct => StreamAsync(standbys, ct)));
+            }
+            else
+            {
+                Step("stream", $"wait until {node} streams again and synchronous replication is restored", [node],
+                    Options.FollowTimeout, Guarded(ct => StreamAsync([node], ct)));
+            }
+        }
+    }
+
+    /// <summary>Throws after a failover, which makes the plan's order, and its restarts without a pause, unsafe.</summary>
+    protected async Task VerifyLeaderAsync(CancellationToken cancellationToken)
+    {
+        if (await Store.GetLeaderAsync(cancellationToken) is var leader && leader?.Node != Primary)
+        {
+            throw new PgClusterException(
+                Reason.PlanStale, $"{leader?.Node ?? "no node"} is the leader now, but the plan expects {Primary}");
+        }
+
+        _leader ??= leader;
+    }
+
+    private static string[] PoolersToPause(ClusterView view) =>
+        [.. FailoverChecks.PoolersInUse(view).Where(p => p.ShouldPause).Select(p => p.Name)];
+
+    /// <summary>Who leads now; null when nobody does, or nobody says.</summary>
+    private async Task<string?> LeaderNowAsync()
+    {
+        using var budget = new CancellationTokenSource(Config.Etcd.Timeout, Time);
+        try
+        {
+            return (await Store.GetLeaderAsync(budget.Token))?.Node;
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private async Task<string> RecheckAsync(string[] toPause, CancellationToken cancellationToken)
+    {
+        await VerifyLeaderAsync(cancellationToken);
+        _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
+        _pause = new(Cluster, Primary, _poolers, toPause, Token, BlockerPolicy.Wait);
+        var redirect = await Store.GetRedirectAsync(cancellationToken);
+        if (Plan.Targets.Contains(Primary) && redirect is not { PointsOutsideCluster: true })
+        {
+            await _poolers.RefuseUnplannedAsync(toPause, Options, Time, cancellationToken);
+        }
+
+        foreach (var name in Plan.Targets)
+        {
+            var server = await ServerOfAsync(name, cancellationToken);
+            if (server.State != NodeState.Running || (server.Role == NodeRole.Primary) != (name == Primary))
+            {
+                throw new PgClusterException(
+                    Reason.PlanStale, $"{name} is now {server.Role} and {server.State}: {server.Evidence}") { Target = name };
+            }
+        }
+
+        return $"{Primary} is the leader, and all nodes to restart are running";
+    }
+
+    private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken)
+    {
+        var now = await Store.GetLeaderAsync(cancellationToken);
+        if (now?.Term != _leader!.Term)
+        {
+            return $"{Primary} is no longer the leader; {now?.Node ?? "the next leader"} will resume the poolers";
+        }
+
+        var resumed = await Poolers.ResumeAsync(poolers, PauseId, cancellationToken);
+        _pausedSeconds = Pause.AttemptedAt == 0 ? 0 : Time.GetElapsedTime(Pause.AttemptedAt).TotalSeconds;
+        return string.Create(CultureInfo.InvariantCulture, $"{resumed}, {_pausedSeconds * 1000:0} ms after the pause began");
+    }
+
+    /// <summary>
+    /// Not ended by the caller, and not by the loss of the lock: the agent brings back what it has stopped, and the next step must not come
+    /// before.
+    /// </summary>
+    protected async Task<string> RestartAsync(string node)
+    {
+        using var budget = new CancellationTokenSource(ToRestart, Time);
+        await VerifyLeaderAsync(budget.Token);
+        if (node != Primary || _synchronous == 0)
+        {
+            _synchronous = await CountSynchronousAsync(budget.Token);
+        }
+
+        await Peers.Node(node).RestartServerAsync(Token, budget.Token);
+        var now = await ServerOfAsync(node, budget.Token);
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"postmaster pid {now.PostmasterPid}"
+                + $"{(now.PendingSettings.Count > 0 ? $"; {now.PendingSettings.Count} settings still need a restart" : "")}");
+    }
+
+    protected async Task<string> StreamAsync(string[] standbys, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var primary = await ServerOfAsync(Primary, cancellationToken);
+            var missing = await NotStreamingAsync(standbys, primary, cancellationToken);
+            var synchronous = Synchronous(primary);
+            if (missing.Length == 0 && synchronous >= _synchronous)
+            {
+                return string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{string.Join(", ", standbys)} {(standbys.Length == 1 ? "streams" : "stream")}, {synchronous} synchronous");
+            }
+
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
+        }
+    }
+
+    private async Task<int> CountSynchronousAsync(CancellationToken cancellationToken) =>
+        Synchronous(await ServerOfAsync(Primary, cancellationToken));
+
+    private static int Synchronous(PostgresStatus primary) =>
+        primary.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum);
+}

@@ -1,0 +1,175 @@
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.MajorUpgrade;
+
+/// <summary>The requests of a major upgrade that an agent serves.</summary>
+internal sealed class UpgradeCommands(NodeContext node, NodeStepDown stepDown) : IUpgradeAgent
+{
+    private IServerUpgrade Server => node.Server.Upgrade;
+
+    private IVersionTrials Trials => node.Server.VersionTrials;
+
+    private string Name => node.Self.Name;
+
+    public Task<UpgradeSurvey> SurveyAsync(CancellationToken cancellationToken) => Trials.SurveyAsync(cancellationToken);
+
+    public async Task<VersionTrial> TryAsync(int version, UpgradeSurvey? survey, CancellationToken cancellationToken)
+    {
+        var state = await node.ReadStateAsync([StoreKeys.Settings], cancellationToken);
+        if (state.Upgrade is { Cutover.OldLeader.Lsn: { } checkpoint } upgrade && upgrade.KeepsOldVersionOn(Name))
+        {
+            await VerifyStoppedAtAsync(upgrade, checkpoint, cancellationToken);
+        }
+
+        // The files of the rollback node do not follow the settings, so those in etcd are tested.
+        var settings = SettingsRecord.Read(state[StoreKeys.Settings]) is { } record
+            ? ManagedFilesRule.For(record.For(Name, state.Lock), node.Config, Name)
+            : null;
+        var trial = await Trials.TryAsync(version, survey, settings, cancellationToken);
+        return settings is null ? trial
+            : trial with { Checks = [.. trial.Checks.Select(c => c with { Evidence = SettingSecrets.Redact(c.Evidence, settings) })] };
+    }
+
+    public Task<RehearsalResult> RehearseAsync(RehearsalOrder order, CancellationToken cancellationToken) =>
+        Trials.RehearseAsync(order, cancellationToken);
+
+    public Task KeepRehearsalAsync(string id, TimeSpan length, CancellationToken cancellationToken) =>
+        Trials.KeepRehearsalAsync(id, length);
+
+    public async Task PrepareAsync(OperationToken operation, int to, CancellationToken cancellationToken)
+    {
+        await RemoveEarlierFilesAsync(await ReadLockedAsync(operation, cancellationToken), cancellationToken);
+        await Server.PrepareAsync(operation.Id, to, cancellationToken);
+    }
+
+    public async Task<Lsn> StopAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        var checkpoint = Lsn.Zero;
+        await RunJobAsync(operation, async (_, token) => checkpoint = await ShutDownAsync(token), cancellationToken);
+        return checkpoint;
+    }
+
+    public async Task StopForRollbackAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        const string Why = "the major upgrade is being rolled back";
+        using var gate = await node.EnterAsync(cancellationToken);
+        await ReadHeldAsync(operation, cancellationToken);
+        await node.Jobs.CancelAsync(Why);
+        node.Intend(i => i.Stop());
+        await stepDown.ShutDownAsync(Why);
+    }
+
+    public async Task<UpgradedData> ConvertAsync(OperationToken operation, Lsn checkpoint, CancellationToken cancellationToken)
+    {
+        UpgradedData? data = null;
+        await RunJobAsync(operation, async (state, token) =>
+        {
+            await VerifyStoppedAtAsync(state.Upgrade!, checkpoint, token);
+            VerifyFiles(operation.Id, UpgradeStages.Prepared);
+            data = await Server.ConvertAsync(token);
+        }, cancellationToken);
+        return data!;
+    }
+
+    public Task LinkAsync(OperationToken operation, Lsn checkpoint, CancellationToken cancellationToken) =>
+        RunJobAsync(operation, async (state, token) =>
+        {
+            if (state.Upgrade is { } upgrade && upgrade.Node != Name)
+            {
+                var primary = node.Peers.Upgrades(upgrade.Node);
+                await VerifyStoppedAtAsync(upgrade, checkpoint, token);
+                await RemoveEarlierFilesAsync(state, token);
+                await Server.LinkAsync(upgrade, offset => primary.ReadPackageAsync(upgrade.Id, offset, token), token);
+
+                // The package exists only if the primary has archived its WAL. A rollback would report an older position as a gap.
+                node.Server.Archive.RecordArchivePosition(checkpoint);
+            }
+
+            VerifyFiles(operation.Id, UpgradeStages.Linking);
+            await Server.FlushAsync(token);
+        }, cancellationToken);
+
+    public Task<ReadOnlyMemory<byte>> ReadPackageAsync(string id, long offset, CancellationToken cancellationToken)
+    {
+        VerifyFiles(id, UpgradeStages.Linking, UpgradeStages.Linked);
+        return Task.FromResult(Server.ReadPackage(offset));
+    }
+
+    public Task AnalyzeAsync(CancellationToken cancellationToken) => Server.AnalyzeAsync(isCoarse: true, cancellationToken);
+
+    private async Task<Lsn> ShutDownAsync(CancellationToken cancellationToken)
+    {
+        var isLeader = node.Lease.IsHeld;
+        await (isLeader ? Server.DrainSlotsAsync(cancellationToken) : Task.CompletedTask);
+        node.Intend(i => i.Stop());
+        try
+        {
+            // After the cutover, the archive accepts no WAL of the old version.
+            var mode = isLeader ? ShutdownMode.UntilArchived : ShutdownMode.Fast;
+            var shutdown = await node.Server.Process.StopAsync(mode, cancellationToken);
+            return shutdown.Clean ? shutdown.CheckpointLsn : throw Stale("did not shut down cleanly");
+        }
+        catch (OperationCanceledException)
+        {
+            // A server that hangs in its shutdown could not be started again.
+            await FastShutdown.OrImmediateAsync(node, new LeaderTiming(node.Config.Leader.Ttl).CleanStopTimeout);
+            throw;
+        }
+        finally
+        {
+            await (isLeader ? stepDown.KillAndReleaseAsync("a major upgrade is in progress", CancellationToken.None) : Task.CompletedTask);
+        }
+    }
+
+    private async Task RunJobAsync(
+        OperationToken operation, Func<ClusterState, CancellationToken, Task> work, CancellationToken cancellationToken)
+    {
+        RunningJob job;
+        using (await node.Jobs.EnterIdleAsync(cancellationToken))
+        {
+            var state = await ReadHeldAsync(operation, cancellationToken);
+            job = state.Upgrade!.Id == operation.Id
+                ? node.Jobs.Start(JobKinds.Upgrade, null, (_, token) => work(state, token), cancellationToken)
+                : throw Stale("is part of another upgrade");
+        }
+
+        await job.CompleteAsync();
+    }
+
+    private async Task<ClusterState> ReadLockedAsync(OperationToken operation, CancellationToken cancellationToken) =>
+        await node.ReadStateAsync(cancellationToken) is var state
+        && state.Lock?.Key == operation.LockKey && state.Lock.CreateRevision == operation.LockRevision
+            ? state
+            : throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} does not hold the cluster lock");
+
+    private async Task<ClusterState> ReadHeldAsync(OperationToken operation, CancellationToken cancellationToken) =>
+        await ReadLockedAsync(operation, cancellationToken) is var state && state.Upgrade?.Hold == operation.LockRevision
+            ? state
+            : throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was abandoned");
+
+    private async Task VerifyStoppedAtAsync(UpgradeRecord upgrade, Lsn checkpoint, CancellationToken cancellationToken)
+    {
+        var server = await node.Server.ProbeAsync(cancellationToken);
+        if (server.State != NodeState.Stopped || server.SystemIdentifier != upgrade.OldIdentifier || server.Lsn != checkpoint)
+        {
+            throw Stale($"is not stopped at the old primary's shutdown checkpoint {checkpoint}: {server.Evidence}");
+        }
+    }
+
+    private void VerifyFiles(string id, params string[] stages)
+    {
+        if (Server.Files is not { } files || files.Id != id || !stages.Contains(files.Stage))
+        {
+            throw Stale("no longer has the directory of the new version");
+        }
+    }
+
+    private Task RemoveEarlierFilesAsync(ClusterState state, CancellationToken cancellationToken) =>
+        Server.Files is not { } files ? Task.CompletedTask
+        : UpgradeRule.MayRemove(files, state.Upgrade, isLocked: false) ? Server.RemoveAsync(files, cancellationToken)
+        : throw Stale("still has the files of an earlier upgrade");
+
+    private PgClusterException Stale(string what) => new(Reason.PlanStale, $"PostgreSQL on {Name} {what}") { Target = Name };
+}

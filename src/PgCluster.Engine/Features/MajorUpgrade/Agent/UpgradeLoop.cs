@@ -1,0 +1,89 @@
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Poolers;
+
+namespace PgCluster.Engine.Features.MajorUpgrade;
+
+/// <summary>
+/// The work after a major upgrade, which must not depend on its client. Every node removes its obsolete directory. The leader resumes the
+/// poolers and collects the statistics.
+/// </summary>
+internal sealed class UpgradeLoop(NodeContext node)
+{
+    // Every agent reads the record in each round. The log names all tables.
+    private const int RecordedTables = 10;
+
+    private static readonly TimeSpan StatisticsRetry = TimeSpan.FromMinutes(1);
+
+    private long? _failedAt;
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        for (var isFirst = true; ; isFirst = false)
+        {
+            await Task.Delay(node.Time.AlignToTick(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
+            try
+            {
+                await (isFirst ? node.Server.VersionTrials.RemoveLeftoversAsync() : Task.CompletedTask);
+                await SettleAsync(cancellationToken);
+                await RemoveFilesAsync(cancellationToken);
+            }
+            catch (PgClusterException e)
+            {
+                node.LogFailure(e);
+            }
+        }
+    }
+
+    private async Task RemoveFilesAsync(CancellationToken cancellationToken)
+    {
+        // The last round's state may be older than the files, so it only tells whether etcd is worth reading.
+        if (node.Server.Upgrade.Files is { } files && UpgradeRule.MayRemove(files, node.State?.Upgrade, isLocked: false)
+            && await node.ReadStateAsync(cancellationToken) is var state
+            && UpgradeRule.MayRemove(files, state.Upgrade, state.Lock is not null))
+        {
+            await node.Server.Upgrade.RemoveAsync(files, cancellationToken);
+        }
+    }
+
+    private async Task SettleAsync(CancellationToken cancellationToken)
+    {
+        if (node is not { State.Upgrade.IsSettled: false, Lease.IsHeld: true, Status: { Role: NodeRole.Primary, State: NodeState.Running } }
+            || (_failedAt is { } failed && node.Time.GetElapsedTime(failed) < StatisticsRetry)
+            || await node.ReadStateAsync(cancellationToken) is not { Lock: null, Upgrade: { IsSettled: false, Hold: null } upgrade })
+        {
+            return;
+        }
+
+        await ResumePoolersAsync(upgrade, cancellationToken);
+        var (skipped, error) = upgrade.RunsNewVersion ? await AnalyzeAsync(cancellationToken) : default;
+        _failedAt = error is null ? null : node.Time.GetTimestamp();
+        if (await node.ReadStateAsync(cancellationToken) is { Upgrade: { Hold: null } now } state
+            && (now.Id, now.Term) == (upgrade.Id, upgrade.Term))
+        {
+            await new UpgradeTransactions(node.Store, state).SettleAsync(skipped, error, cancellationToken);
+        }
+    }
+
+    /// <summary>The pause of a pooler that does not respond expires.</summary>
+    private async Task ResumePoolersAsync(UpgradeRecord upgrade, CancellationToken cancellationToken)
+    {
+        var poolers = await node.Contacts.ReadAsync(cancellationToken);
+        using var limit = new TimeLimit(node.Config.Failover.ResumeTimeout, node.Time, cancellationToken);
+        await poolers.ResumeOnAsync(poolers.Names, node.Self, PromotionPause.LeaseOf(upgrade.Term), limit.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task<(string[]? Skipped, string? Error)> AnalyzeAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var skipped = await node.Server.Upgrade.AnalyzeAsync(isCoarse: false, cancellationToken);
+            return ([.. skipped.Take(RecordedTables).Select(NodeContext.InOneLine)], null);
+        }
+        catch (PgClusterException e)
+        {
+            node.LogFailure(e);
+            return (null, NodeContext.InOneLine(e.Message));
+        }
+    }
+}

@@ -1,0 +1,22 @@
+namespace PgCluster.Engine.Features.MajorUpgrade;
+
+/// <summary>Lets an upgrade be previewed before its packages are installed. Such a plan is never run.</summary>
+internal static class PendingPackages
+{
+    private static readonly string[] Supplied = ["NewPrograms", "BackupEngine"];
+
+    // These can fail for a missing extension package, but also for other reasons.
+    private static readonly string[] Affected = ["NewExtensions", "NewSettings", "PgUpgradeCheck"];
+
+    /// <param name="nodes">The nodes that are about to get packages.</param>
+    public static IEnumerable<PreflightCheck> Excuse(IEnumerable<PreflightCheck> checks, IReadOnlyList<string> nodes) =>
+        checks.Select(check => check.Status != CheckStatus.Failed || !nodes.Contains(check.Node) ? check
+            : Supplied.Contains(check.Name) ? Deferred(nodes)
+            : Affected.Contains(check.Name) ? check with { Status = CheckStatus.Warning }
+            : check).Distinct();
+
+    private static PreflightCheck Deferred(IReadOnlyList<string> nodes) => new(
+        "NewPrograms", CheckStatus.Warning,
+        $"the checks that need the new packages on {string.Join(", ", nodes.Order(StringComparer.Ordinal))} run after their installation",
+        "-RehearseOnly installs them and runs all checks, without an upgrade");
+}

@@ -1,0 +1,60 @@
+using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.MajorUpgrade;
+
+/// <summary>Waits for the work that the agents do after a change of the major version. Only idle time is limited.</summary>
+internal sealed class UpgradeWaits(ClusterScope cluster)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan IdleLimit = TimeSpan.FromMinutes(2);
+
+    public async Task<string> ForNodesAsync(string[] nodes, CancellationToken cancellationToken)
+    {
+        Lsn? replayed = null;
+        var result = await UntilAsync(state =>
+        {
+            var (name, report) = nodes
+                .Select(node => (node, Report: NodeReport.FromJson(state[StoreKeys.Nodes + node]?.Value ?? "")))
+                .FirstOrDefault(node => node.Report is not { Job: null, Postgres: { State: NodeState.Running } server }
+                    || server.SystemIdentifier != state.Cluster?.SystemIdentifier);
+            var isBusy = report is { Job: not null, LastFailure: null } || report?.Postgres.ReplayLsn > replayed;
+            replayed = report?.Postgres.ReplayLsn;
+            return name is null ? null : ($"{name} does not stream: {report?.Postgres.Evidence ?? "its agent is down"}", isBusy);
+        }, [.. nodes.Select(node => StoreKeys.Nodes + node)], cancellationToken);
+        return await new SlotWait(cluster).FinishAsync(nodes, result, cancellationToken);
+    }
+
+    public Task<string> ForStatisticsAsync(CancellationToken cancellationToken) => UntilAsync(
+        state => state.Upgrade switch
+        {
+            { StatisticsError: { } error } => throw new PgClusterException(Reason.QueryFailed, $"{error}; the leader retries every minute"),
+            { IsSettled: false } => ("there is no leader to collect the statistics", state.Leader is not null),
+            _ => null,
+        },
+        [], cancellationToken);
+
+    public Task<string> ForBackupAsync(string upgrade, CancellationToken cancellationToken) => UntilAsync(
+        state => state[StoreKeys.BackupRequest] is not null ? ("there is no leader to take the backup", state.Leader is not null)
+            : EngineJson.Read(state[StoreKeys.BackupStatus]?.Value, EngineJson.Default.BackupStatus)?.Failure is { } failure
+                && failure.RequestId?.StartsWith(upgrade, StringComparison.Ordinal) == true
+                ? throw new PgClusterException(Reason.BackupFailed, $"the first backup failed, so run Backup-PgCluster: {failure.Error}")
+            : null,
+        [StoreKeys.BackupRequest, StoreKeys.BackupStatus], cancellationToken);
+
+    /// <param name="pending">Returns null when the wait is over.</param>
+    private async Task<string> UntilAsync(
+        Func<ClusterState, (string Error, bool IsBusy)?> pending, string[] keys, CancellationToken cancellationToken)
+    {
+        var busyAt = cluster.Time.GetTimestamp();
+        while (pending(await ClusterState.ReadAsync(cluster.Store, cluster.Config, keys, cancellationToken)) is var (error, isBusy))
+        {
+            busyAt = isBusy ? cluster.Time.GetTimestamp() : busyAt;
+            await (cluster.Time.GetElapsedTime(busyAt) < IdleLimit
+                ? Task.Delay(PollInterval, cluster.Time, cancellationToken)
+                : throw new PgClusterException(Reason.NodeNotReady, error));
+        }
+
+        return "";
+    }
+}

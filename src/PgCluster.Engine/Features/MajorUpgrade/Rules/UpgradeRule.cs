@@ -1,0 +1,114 @@
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Features.MajorUpgrade;
+
+/// <summary>
+/// Decides what an agent does during and after a major upgrade. Each action follows from the record and the disk alone, so the cluster
+/// ends on one version without its client, and after any crash.
+/// </summary>
+internal static class UpgradeRule
+{
+    /// <summary>The first version whose pg_upgrade transfers the planner's statistics.</summary>
+    public const int FirstToKeepStatistics = 18;
+
+    /// <summary>The first version whose logical slots and subscriptions pg_upgrade transfers to a later one.</summary>
+    public const int FirstToKeepLogicalState = 17;
+
+    /// <summary>Remove the hold of a client that has lost the cluster lock.</summary>
+    public static DutyStep EndHold { get; } = new(NodeAction.ChangeRecords, "EndUpgradeHold");
+
+    public static DutyStep Stop { get; } = new(NodeAction.StopReplaced, "the cluster has changed its major version");
+
+    /// <summary>Replace the data directory with that of the new version.</summary>
+    public static DutyStep Install { get; } = new(NodeAction.ChangeFiles, "InstallUpgrade");
+
+    /// <summary>Record on the disk that this node is the rollback node.</summary>
+    public static DutyStep Keep { get; } = new(NodeAction.ChangeFiles, "KeepOldVersion");
+
+    /// <summary>Make the old version's data directory usable again, unless the new version has run.</summary>
+    public static DutyStep Undo { get; } = new(NodeAction.ChangeFiles, "UndoUpgrade");
+
+    /// <summary>Return the cluster to the old version, because the new primary could not be started.</summary>
+    public static DutyStep RollBack { get; } = new(NodeAction.ChangeFiles, "RollBackUpgrade");
+
+    /// <summary>Null when no upgrade concerns this server, so that the other rules decide.</summary>
+    public static DutyStep? Decide(UpgradeSituation s) => s switch
+    {
+        { Job.Kind: JobKinds.Upgrade } when !IsHeld(s) => new(NodeAction.CancelJob, "the upgrade was abandoned"),
+        { Upgrade.Hold: not null } => DuringHold(s),
+        _ => ForFiles(s) ?? ForReplacedData(s) ?? WithoutLeader(s),
+    };
+
+    /// <summary>
+    /// How long the standbys wait for a running agent that exchanges its directories. A failover would empty the unlogged tables, and lose
+    /// the logical slots. The period must end before the pause of a dead client expires.
+    /// </summary>
+    public static TimeSpan LeaderGracePeriod(ClusterConfig config) => config.Failover.PauseExpiry * 0.4;
+
+    public static bool IsHeld(UpgradeSituation s) => s.Upgrade?.Hold is { } hold && hold == s.LockRevision;
+
+    /// <summary>True from the cutover until a leader has served clients, or has been elected.</summary>
+    public static bool AwaitsFirstStart(UpgradeRecord? upgrade, LastLeader? last) =>
+        upgrade is { Phase: UpgradePhases.Upgraded, IsSettled: false }
+        && last is { Timeline: 1, Flushed: null } && last.Node == upgrade.Node;
+
+    /// <summary>True when the directory beside the data directory has no further use.</summary>
+    public static bool MayRemove(UpgradeFiles files, UpgradeRecord? upgrade, bool isLocked) => files.Stage switch
+    {
+        UpgradeStages.Prepared => !isLocked,
+        UpgradeStages.Installed => upgrade?.Id != files.Id || upgrade.Phase == UpgradePhases.Completed,
+        var stage => stage == UpgradeStages.Obsolete,
+    };
+
+    private static DutyStep? DuringHold(UpgradeSituation s) =>
+        !IsHeld(s) ? EndHold
+        : s.HoldsLease || s.Server is { Role: NodeRole.Primary, State: NodeState.Running } ? ForReplacedData(s)
+        : NodeAction.None;
+
+    private static DutyStep? ForFiles(UpgradeSituation s)
+    {
+        var upgrade = s.Upgrade?.Id == s.UpgradeFiles?.Id ? s.Upgrade : null;
+        return s.UpgradeFiles switch
+        {
+            { Stage: UpgradeStages.Installed } when upgrade?.Phase == UpgradePhases.RolledBack => OnceStopped(s, Undo),
+            null or { BlocksStart: false } => null,
+            { Stage: UpgradeStages.Kept } files when !(s.Cluster?.Incarnation >= files.Incarnation) || (s.Upgrade is null && s.IsForeign) =>
+                OnceStopped(s, NodeAction.None),
+            { Stage: UpgradeStages.Linking } => Undo,
+            _ when upgrade?.RunsNewVersion != true => Undo,
+            var files when upgrade.KeepsOldVersionOn(s.Self) =>
+                OnceStopped(s, files.Stage == UpgradeStages.Kept ? NodeAction.None : Keep),
+            _ => OnceStopped(s, Install),
+        };
+    }
+
+    private static DutyStep? ForReplacedData(UpgradeSituation s) =>
+        s.Upgrade?.Replaces(s.Server) != true ? null
+        : OnceStopped(
+            s, s.LeaderIsPrimary && !s.OperationRuns && !s.Upgrade.KeepsOldVersionOn(s.Self) ? NodeAction.Rejoin : NodeAction.None);
+
+    /// <summary>The node of the record becomes the leader. The standbys elect another one only if it does not.</summary>
+    private static DutyStep? WithoutLeader(UpgradeSituation s)
+    {
+        if (s is not { Upgrade: { IsSettled: false } upgrade, LastLeader: { } last, Leader: null, HoldsLease: false }
+            || s.IsForeign || s.IsReplaced || s.OperationRuns || (last.Term != upgrade.Term && !AwaitsFirstStart(upgrade, last)))
+        {
+            return null;
+        }
+
+        if (CommitQuorum.IsStandby(s.Server))
+        {
+            return s.Self == upgrade.Node && s.Self == upgrade.RollbackNode && !s.Promised ? NodeAction.Elect
+                : s.ElectionIsOverdue && !s.AwaitsUpgradeNode ? null : NodeAction.None;
+        }
+
+        return s.Self != upgrade.Node || s.Server is not { Role: NodeRole.Primary, State: NodeState.Stopped } ? null
+            : last.Term == upgrade.Term ? (s.StoppedByAgent ? NodeAction.LeadAgain : null)
+            : last.Left is not null && s.Server.Lsn == upgrade.Cutover!.Data.Checkpoint ? RollBack
+            : null;
+    }
+
+    private static DutyStep OnceStopped(UpgradeSituation s, DutyStep step) =>
+        s.Server.PostmasterPid != 0 || s.HoldsLease ? Stop : step;
+}

@@ -1,0 +1,61 @@
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Features.Membership;
+
+/// <summary>Makes a host a member; its own agent makes the copy.</summary>
+internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file, AddNodeRequest request)
+    : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
+{
+    public override OperationPlan Decide(MembershipFacts facts) => CreatePlan(MembershipChecks.Add(facts, request), () =>
+    {
+        Step("member", $"add {request.Name} at {request.Host}:{request.Port} to the cluster", [request.Name], Options.LockTimeout,
+            WriteLocked("added", Change), undo: ("revert the change", RevertAsync));
+        AgentsStep("wait until every agent has loaded the new node list", facts.Config.Nodes);
+        if (request.Wait)
+        {
+            Step("stream", $"wait until the node has a base backup of {Plan.From} in {request.DataDirectory} and streams", [request.Name],
+                request.Timeout, StreamAsync);
+        }
+    });
+
+    private MemberRecord Change(MemberRecord stored) => request.Relocates
+        ? stored with { Host = request.Host, Agent = request.Agent, Http = request.Http, By = request.Actor }
+        : MembershipChecks.RecordOf(request);
+
+    private async Task<string> StreamAsync(CancellationToken cancellationToken)
+    {
+        var slots = new SlotWait(Cluster, request.Timeout);
+        await UntilAsync(
+            request.Timeout,
+            reports =>
+            {
+                if (reports.FirstOrDefault(r => r.Name == request.Name) is not { } own)
+                {
+                    return $"the node's agent has not reported; start pgcluster supervise --node {request.Name} on that host";
+                }
+
+                if (own.Postgres is { State: NodeState.Foreign } or { Data: DataDirectoryState.Other })
+                {
+                    throw new PgClusterException(Reason.ForeignServer, own.Postgres.Evidence) { Target = request.Name };
+                }
+
+                if (own.Postgres is { Data: DataDirectoryState.Empty, CopyObstacle: { } obstacle })
+                {
+                    throw new PgClusterException(
+                        Reason.InvalidConfiguration,
+                        $"could not take a base backup for {request.Name}: {obstacle}") { Target = request.Name };
+                }
+
+                var streams = own.Postgres is { State: NodeState.Running, Role: NodeRole.Standby }
+                    && reports.Any(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary } primary
+                        && (primary.Standbys.Any(s => s.Name == request.Name && s.State == "streaming")
+                            || new CascadeRule(Config, r.Name, reports).ReachesPrimary(request.Name)));
+                return streams ? null : own.Postgres.Evidence;
+            },
+            cancellationToken);
+        var view = await Observer.ObserveAsync(cancellationToken);
+        ServingChecks.Require(await Observer.TryServingAsync(view, cancellationToken), request.Name);
+        return await slots.FinishAsync([request.Name], $"{request.Name} streams", cancellationToken);
+    }
+}

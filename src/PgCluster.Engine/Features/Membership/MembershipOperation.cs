@@ -1,0 +1,198 @@
+using System.Globalization;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Features.Membership;
+
+/// <summary>What adding, changing and removing a node share: its record in the store, and the wait until the agents work with it.</summary>
+internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig file, string name, string why, string actor)
+    : ClusterOperation(cluster, why.Length > 0 ? $"{name}: {why}" : name, actor)
+{
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
+
+    private readonly string _key = StoreKeys.Members + name;
+    private StoreEntry? _before;
+    private long _written;
+    private IReadOnlyList<NodeReport> _reportsBefore = [];
+
+    protected override string Purpose => $"{Plan.Kind} {name}";
+
+    /// <summary>The record before this run's first write; null without a record, or before that write.</summary>
+    protected MemberRecord? Before => MemberRecord.FromJson(_before?.Value);
+
+    /// <summary>True where the leader chooses standbys that commits wait for.</summary>
+    protected bool CommitsWait => Config.Synchronous.Mode is not (SynchronousMode.Manual or SynchronousMode.Performance);
+
+    /// <summary>Until the leader has put other standbys in the place of this one.</summary>
+    protected TimeSpan ToSettle => SynchronousPolicyRule.Settled + (2 * ToNotice);
+
+    /// <summary>Until every agent has noticed a change and begun anew with it.</summary>
+    private TimeSpan ToNotice => Config.Agent.StateTtl + (10 * Config.Agent.ProbeInterval) + ClusterMembership.LongestDrain;
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
+        Decide(await LookAsync(cancellationToken));
+
+    public abstract OperationPlan Decide(MembershipFacts facts);
+
+    protected void AgentsStep(string text, IEnumerable<NodeConfig> nodes)
+    {
+        string[] agents = [.. nodes.Select(n => n.Name)];
+        Step("agents", text, agents, ToNotice, ct => AgentsAsync(agents, ToNotice, ct));
+    }
+
+    protected override async Task<string> LockAsync(CancellationToken cancellationToken)
+    {
+        var held = await base.LockAsync(cancellationToken);
+        return (await Members.ReadAsync(Store, cancellationToken)).Revision == Plan.Revision
+            ? held
+            : throw new PgClusterException(Reason.PlanStale, "the cluster's node list changed after planning") { Target = name };
+    }
+
+    /// <summary>
+    /// Under the lock for the moment of the write only: a copy may take hours, and a failover must be possible meanwhile.
+    /// </summary>
+    protected StepAction WriteLocked(string result, Func<MemberRecord, MemberRecord> change) => async cancellationToken =>
+    {
+        try
+        {
+            await LockAsync(cancellationToken);
+            return await WriteAsync(result, change, cancellationToken);
+        }
+        finally
+        {
+            await UnlockAsync(CancellationToken.None);
+        }
+    };
+
+    protected async Task<string> WriteAsync(string result, Func<MemberRecord, MemberRecord> change, CancellationToken cancellationToken)
+    {
+        var entry = await Store.GetAsync(_key, cancellationToken);
+        var record = change(MemberRecord.FromJson(entry?.Value) ?? new MemberRecord());
+        _reportsBefore = await Store.GetReportsAsync(cancellationToken);
+        var json = record.ToJsonOver(entry?.Value);
+        _before = _written == 0 ? entry : _before;
+        var commit = await Store.CommitAsync(
+            [
+                StoreCondition.Unchanged(_key, entry),
+                new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision),
+            ],
+            record.Removed
+                ? [new StoreOperation.Put(_key, json), new StoreOperation.Delete(StoreKeys.SuspendedNodes + name)]
+                : [new StoreOperation.Put(_key, json)],
+            cancellationToken);
+        _written = commit.Succeeded ? commit.Revision
+            : throw new PgClusterException(
+                Reason.LockLost, "the caller no longer holds the cluster lock") { Target = name, IsUndoSafe = true };
+        return $"{result} at revision {_written}";
+    }
+
+    protected async Task<string> WaitUntilNotSynchronousAsync(CancellationToken cancellationToken)
+    {
+        while (await Store.GetSynchronousAsync(cancellationToken) is { } policy
+            && policy.InForce.Any(p => p.Standbys.Contains(name, StringComparer.OrdinalIgnoreCase)))
+        {
+            await Task.Delay(Poll, Time, cancellationToken);
+        }
+
+        return $"{name} is not a synchronous standby";
+    }
+
+    /// <summary>Puts back what stood there before this run, unless somebody else has written since.</summary>
+    protected async Task<string> RevertAsync(CancellationToken cancellationToken)
+    {
+        if (_written == 0)
+        {
+            return "nothing was written";
+        }
+
+        while (true)
+        {
+            try
+            {
+                return await TryTakeBackAsync(cancellationToken);
+            }
+            catch (PgClusterException e) when (IsSilence(e))
+            {
+                // Whether it was written is not known: looked at again, as long as there is time for undoing.
+                await Task.Delay(Poll, Time, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>Waits until nothing is missing; shortly before the step's time is over, the error says what was.</summary>
+    protected async Task UntilAsync(TimeSpan budget, Func<IReadOnlyList<NodeReport>, string?> missing, CancellationToken cancellationToken)
+    {
+        var began = Time.GetTimestamp();
+        while (await WhatIsMissingAsync() is { } what)
+        {
+            if (Time.GetElapsedTime(began) > 0.9 * budget)
+            {
+                throw new PgClusterException(
+                    Reason.StepTimeout,
+                    string.Create(
+                        CultureInfo.InvariantCulture, $"timed out after {0.9 * budget.TotalSeconds:0.#} s: {what}")) { Target = name };
+            }
+
+            await Task.Delay(Poll, Time, cancellationToken);
+        }
+
+        async Task<string?> WhatIsMissingAsync()
+        {
+            try
+            {
+                return missing(await Store.GetReportsAsync(cancellationToken));
+            }
+            catch (PgClusterException e) when (IsSilence(e))
+            {
+                return e.Message;
+            }
+        }
+    }
+
+    private async Task<MembershipFacts> LookAsync(CancellationToken cancellationToken)
+    {
+        var view = await Observer.ObserveAsync(cancellationToken);
+        if (!view.Store.HasQuorum)
+        {
+            return new MembershipFacts(file, Members.Unread, view, Initialized: false);
+        }
+
+        var members = await Members.ReadAsync(Store, cancellationToken);
+        var state = await ClusterState.ReadAsync(Store, Config, cancellationToken);
+        return new MembershipFacts(file, members, view, Initialized: (state[StoreKeys.Cluster] ?? state[StoreKeys.LastLeader]) is not null);
+    }
+
+    private async Task<string> AgentsAsync(string[] agents, TimeSpan budget, CancellationToken cancellationToken)
+    {
+        // An agent that is down reads the members when it starts. One that is loading them has no report for a moment.
+        var speaking = (await Store.GetReportsAsync(cancellationToken)).Concat(_reportsBefore).Select(r => r.Name)
+            .Intersect(agents, StringComparer.Ordinal).ToArray();
+        await UntilAsync(
+            budget,
+            reports => speaking.Except(reports.Where(r => r.MembersRevision >= _written).Select(r => r.Name), StringComparer.Ordinal)
+                .ToArray() is { Length: > 0 } missing
+                ? $"the new node list is not loaded yet on {string.Join(", ", missing)}"
+                : null,
+            cancellationToken);
+        return $"the new node list is loaded on {string.Join(", ", speaking)}";
+    }
+
+    private async Task<string> TryTakeBackAsync(CancellationToken cancellationToken)
+    {
+        if ((await Store.GetAsync(_key, cancellationToken))?.Value == _before?.Value)
+        {
+            return "reverted";
+        }
+
+        var commit = await Store.CommitAsync(
+            [new StoreCondition.ModRevisionIs(_key, _written)],
+            [_before is { } before ? new StoreOperation.Put(_key, before.Value) : new StoreOperation.Delete(_key)],
+            cancellationToken);
+        return commit.Succeeded
+            ? "reverted"
+            : throw new PgClusterException(
+                Reason.PlanStale, $"{_key} was not reverted because another caller has changed it since") { Target = name };
+    }
+
+    private static bool IsSilence(PgClusterException e) => e.Reason is Reason.StoreUnavailable or Reason.NoQuorum;
+}

@@ -1,0 +1,32 @@
+namespace PgCluster.Engine.Features.Notifications;
+
+/// <summary>Passes a finding on when it has been the same for several rounds and differs from what was passed on last.</summary>
+internal sealed class ConditionTracker
+{
+    /// <summary>A planned failover or a restart is over sooner.</summary>
+    public const int Rounds = 3;
+
+    private Dictionary<string, bool> _announced = [];
+    private Dictionary<string, (bool Holds, int Rounds)> _seen = [];
+
+    /// <summary>True when the beginning of this condition was passed on, and its end was not.</summary>
+    public bool IsRaised(string condition) => _announced.GetValueOrDefault(condition);
+
+    /// <summary>Has every condition passed on again, as after a start.</summary>
+    public void Forget() => _announced.Clear();
+
+    /// <summary>Takes one round's findings and returns the changes.</summary>
+    public IReadOnlyList<Finding> Take(IReadOnlyList<Finding> findings)
+    {
+        _seen = findings.ToDictionary(
+            f => f.Condition,
+            f => (f.Holds, _seen.TryGetValue(f.Condition, out var seen) && seen.Holds == f.Holds ? Math.Min(seen.Rounds + 1, Rounds) : 1));
+
+        // Another agent may have seen enough rounds to report a beginning, and may not live to report the end.
+        _announced = _announced.Where(a => a.Value || findings.Any(f => f.Condition == a.Key && !f.Holds)).ToDictionary();
+        var changes = findings.Where(f => _seen[f.Condition].Rounds == Rounds)
+            .Where(f => !_announced.TryGetValue(f.Condition, out var held) || held != f.Holds).ToList();
+        changes.ForEach(f => _announced[f.Condition] = f.Holds);
+        return changes;
+    }
+}

@@ -1,0 +1,61 @@
+namespace PgCluster.Engine.Features.Notifications;
+
+/// <summary>Which events a receiver gets, and whether another agent has told it already.</summary>
+internal static class NotificationRule
+{
+    private static readonly TimeSpan SameChange = TimeSpan.FromMinutes(1);
+
+    /// <summary>
+    /// An automatic failover, a step-down and a restart in place are problems even when they succeed: a fault caused them.
+    /// </summary>
+    public static bool IsProblem(ClusterEvent happened) => happened
+        is { Kind: ClusterEventKind.LeaderLost or ClusterEventKind.PrimaryRemoved }
+        or { Health: HealthState.Unhealthy }
+        or { Outcome: not (null or OperationOutcome.Succeeded) }
+        or { OperationKind: OperationKinds.Takeover or OperationKinds.StepDown or OperationKinds.Recover }
+        or { Condition: not null, Resolved: not true };
+
+    /// <summary>True for the end of a problem, which is news only after its beginning.</summary>
+    public static bool IsRecovery(ClusterEvent happened) => happened is { Resolved: true } or { Health: HealthState.Healthy };
+
+    /// <summary>True for what one agent has observed while it could not use etcd. No other agent has that event.</summary>
+    public static bool IsOwnView(ClusterEvent happened) => happened is { Condition: not null, Actor: not null };
+
+    /// <summary>
+    /// What an event is about, as part of a key in etcd. Agents of all versions must agree on it for the events they share.
+    /// </summary>
+    public static string SubjectOf(ClusterEvent happened) => happened is { Kind: ClusterEventKind.HealthChanged, Condition: { } condition }
+        ? $"{condition}/{happened.Node}"
+        : $"{happened.Kind}/{happened.Pooler ?? happened.Node}";
+
+    // Unknown is also what an agent that is cut off thinks of everybody.
+    public static bool Wants(NotificationConfig receiver, ClusterEvent happened) =>
+        happened.Health != HealthState.Unknown
+        && Subscribes(receiver, happened.Kind)
+        && Concerns(receiver, happened)
+        && (receiver.OnlyProblems ? IsProblem(happened) : !RepeatsSuspension(receiver, happened));
+
+    /// <summary>Whether it is news after <paramref name="told"/>, the last event of its subject that the receiver got.</summary>
+    public static bool IsNews(ClusterEvent happened, ClusterEvent? told) => happened.Revision > (told?.Revision ?? 0) && happened switch
+    {
+        // Each agent concludes a change of health or of a condition independently, at a revision of its own.
+        { Resolved: { } resolved } => resolved != (told?.Resolved ?? true),
+        { Health: null } => true,
+        { Health: HealthState.Healthy } => told?.Health == HealthState.Unhealthy,
+        _ => told is not { Health: HealthState.Unhealthy } || happened.ObservedAt - told.ObservedAt > SameChange,
+    };
+
+    private static bool Subscribes(NotificationConfig receiver, ClusterEventKind kind) =>
+        receiver.Events.Contains(kind.ToString(), StringComparer.OrdinalIgnoreCase);
+
+    private static bool Concerns(NotificationConfig receiver, ClusterEvent happened) =>
+        receiver.Nodes.Count == 0 || happened.Nodes is []
+        || happened.Nodes.Append(happened.OldPrimary).Intersect(receiver.Nodes, StringComparer.OrdinalIgnoreCase).Any();
+
+    private static bool RepeatsSuspension(NotificationConfig receiver, ClusterEvent happened) => happened.OperationKind switch
+    {
+        OperationKinds.Suspend => Subscribes(receiver, ClusterEventKind.SuspensionBegan),
+        OperationKinds.Resume => Subscribes(receiver, ClusterEventKind.SuspensionEnded),
+        _ => false,
+    };
+}

@@ -1,0 +1,77 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Features.Events;
+
+namespace PgCluster.Engine.Features.Notifications;
+
+/// <summary>
+/// Hands the cluster's events to one <see cref="DeliveryQueue"/> for each receiver. Every agent runs one, because the news may be that the
+/// leader is gone.
+/// </summary>
+internal sealed partial class Notifier(
+    string node, ClusterConfig config, IClusterStore store, INotificationSender sender, TimeProvider time, ILogger logger)
+{
+    private static readonly TimeSpan ErrorPause = TimeSpan.FromSeconds(2);
+
+    private readonly DeliveryQueue[] _queues =
+        [.. config.Notifications.Select(r => new DeliveryQueue(r, new(node, r, config.Leader.Ttl, store), sender, time, logger))];
+
+    /// <summary>The source of unsafe states; null to send only the events of the watch.</summary>
+    public SafetyMonitor? Safety { get; init; }
+
+    public IReadOnlyList<NotificationCounts> Counts => [.. _queues.Select(q => q.Counts)];
+
+    /// <summary>Works until it is cancelled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        Task[] work =
+        [
+            RepeatAsync(WatchAsync, cancellationToken),
+            Safety is null ? Task.CompletedTask : RepeatAsync(token => Safety.RunAsync(Offer, token), cancellationToken),
+            .. _queues.Select(queue => RepeatAsync(queue.WorkAsync, cancellationToken)),
+        ];
+        await Task.WhenAll(work).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private void Offer(ClusterEvent happened) => Array.ForEach(_queues, queue => queue.Offer(happened));
+
+    private async Task WatchAsync(CancellationToken cancellationToken)
+    {
+        var watch = new ClusterWatch(store, config, time) { SkipsNothing = true, Crashes = new(config.Name) };
+        await foreach (var happened in watch.ReadAsync(cancellationToken))
+        {
+            if (happened.Kind == ClusterEventKind.Gap)
+            {
+                // What was missed is for the agents that saw it to tell.
+                return;
+            }
+
+            Offer(happened);
+        }
+    }
+
+    private async Task RepeatAsync(Func<CancellationToken, Task> work, CancellationToken cancellationToken)
+    {
+        string? said = null;
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                await work(cancellationToken);
+                said = null;
+            }
+            catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+            {
+                // Whatever it is: the next event is to be told all the same.
+                if (said != e.Message)
+                {
+                    LogInterrupted(said = e.Message);
+                }
+
+                await Task.Delay(ErrorPause, time, cancellationToken);
+            }
+        }
+    }
+
+    [LoggerMessage(6004, LogLevel.Warning, "Could not process notifications, retrying: {Error}")]
+    private partial void LogInterrupted(string error);
+}

@@ -1,0 +1,49 @@
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Settings;
+
+/// <summary>Finds the managed rules of pg_hba.conf that a pooler's generated rule hides, as it may in a file of an older version.</summary>
+internal static class AccessBypassCheckup
+{
+    public const string Name = "AccessBypass";
+
+    public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(
+        ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
+    {
+        string[] nodes = [.. view.Nodes.Where(node => node is { AcceptsConnections: true, Settings: not null }).Select(node => node.Name)];
+        if (nodes.Length == 0 || !view.Store.HasQuorum || !await MayBeAffectedAsync(cluster, cancellationToken))
+        {
+            return [];
+        }
+
+        var (servers, unread) = await SettingsSurvey.AskAsync(
+            cluster, nodes, NodeInspection.StepTimeout, (agent, ct) => agent.ReadAsync(ct), cancellationToken);
+        PreflightCheck[] problems =
+        [
+            .. from node in servers
+               from admission in ManagedAccess.Bypasses(SettingsAssessment.RulesIn(node.Value), node.Value.Addresses)
+               select new PreflightCheck(Name, CheckStatus.Failed, $"{node.Key} admits {admission}",
+                   "upgrade all agents, and store the rules again with Set-PgClusterAccess", Reason.InvalidConfiguration),
+            .. unread.Select(node => new PreflightCheck(
+                Name, CheckStatus.Warning, $"could not read pg_hba.conf of {node.Key}: {node.Value.Message}", "check the agent log")),
+        ];
+        return problems.Length > 0 ? problems : [new(Name, CheckStatus.Passed, "the rules for poolers hide no managed rule")];
+    }
+
+    /// <summary>Most clusters have no rule after a catch-all, and their agents need not be asked.</summary>
+    private static async Task<bool> MayBeAffectedAsync(ClusterScope cluster, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return SettingsRecord.Read(await cluster.Store.GetAsync(StoreKeys.Settings, cancellationToken))?.Current.Access is { } access
+                && access.Rules.Select(HbaRule.Parse).ToArray() is var rules
+                && !rules.Skip(PoolerRulePosition.FirstCatchAll(rules)).All(PoolerRulePosition.IsFinal);
+        }
+        catch (Exception e) when (e is PgClusterException or FormatException)
+        {
+            // A reader may see neither the stored rules nor the files, so this check has no result for it.
+            return e is not PgClusterException { Reason: Reason.AccessDenied };
+        }
+    }
+}

@@ -1,0 +1,71 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Settings;
+
+/// <summary>Restarts the standby when <see cref="LimitRestartRule"/> requires it. The start chooses the values.</summary>
+internal sealed partial class LimitRestart(NodeContext node, ServerStart start)
+{
+    // Reading the facts runs several programs, and a standby may legitimately stay paused or above its primary.
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(5);
+
+    private (int Postmaster, bool IsPaused, long At) _checked;
+
+    public async Task RunIfNeededAsync(CancellationToken cancellationToken)
+    {
+        var primary = node.LastLeaderReport?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running } leader ? leader : null;
+        if (node.Status is not { } server || !MayRestart() || !LimitRestartRule.MayApply(server, primary)
+            || ((_checked.Postmaster, _checked.IsPaused) == (server.PostmasterPid, server.ReplayPaused)
+                && node.Time.GetElapsedTime(_checked.At) < CheckInterval))
+        {
+            return;
+        }
+
+        _checked = (server.PostmasterPid, server.ReplayPaused, node.Time.GetTimestamp());
+        if (LimitRestartRule.Why(server, await node.Server.Configuration.ReadLimitsAsync(cancellationToken), primary) is not { } why)
+        {
+            return;
+        }
+
+        // A standby whose replay is paused is of no use, and an operation may be waiting for it.
+        if (!server.ReplayPaused && !await CanBeSparedAsync(cancellationToken))
+        {
+            return;
+        }
+
+        using var gate = await node.EnterAsync(cancellationToken);
+        if (MayRestart() && node.Status is { Role: NodeRole.Standby } now && now.PostmasterPid == server.PostmasterPid)
+        {
+            LogRestarting(node.Logger, why);
+            node.Intend(i => i.Restart(server.PostmasterPid));
+            await FastShutdown.OrImmediateAsync(node, node.Config.Failover.MigrateTimeout);
+            start.AsStandby(CancellationToken.None);
+        }
+    }
+
+    /// <summary>True if no operation is running, and this node has claimed the turn to restart.</summary>
+    private async Task<bool> CanBeSparedAsync(CancellationToken cancellationToken)
+    {
+        var state = await node.ReadStateAsync([StoreKeys.RestartTurn], cancellationToken);
+        if (state.Lock is not null || state[StoreKeys.RestartTurn] is not null
+            || (await node.Store.GetReportsAsync(cancellationToken)).Any(r => r.Postgres.State == NodeState.Starting))
+        {
+            return false;
+        }
+
+        // The turn expires after the longest shutdown. The node's report then shows that its server is starting.
+        var lease = await node.Store.GrantLeaseAsync(node.Config.Failover.MigrateTimeout + CheckInterval, cancellationToken);
+        await lease.AbandonAsync();
+        var claim = await node.Store.CommitAsync(
+            [state.Unchanged(StoreKeys.RestartTurn), state.Unchanged(StoreKeys.Operation)],
+            [new StoreOperation.Put(StoreKeys.RestartTurn, node.Self.Name, lease)], cancellationToken);
+        return claim.Succeeded;
+    }
+
+    /// <summary>A standby is needed for the election while there is no leader.</summary>
+    private bool MayRestart() => node is { Jobs.Current: null, Lease.IsHeld: false, LeaderlessSince: 0, Intent.StoppedFor: null }
+        && !node.IsClusterSuspended && !node.IsSuspended(node.Self.Name);
+
+    [LoggerMessage(2402, LogLevel.Warning, "Restarting the standby: {Why}")]
+    private static partial void LogRestarting(ILogger logger, string why);
+}

@@ -1,0 +1,134 @@
+using System.Globalization;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Settings;
+
+/// <summary>
+/// Finds the logins that new pg_hba.conf rules would refuse. A reload does not affect connected sessions, so it would go unnoticed.
+/// </summary>
+internal static class AccessChecks
+{
+    /// <summary>The check whose warning requires a confirmation.</summary>
+    public const string Sessions = "AccessSessions";
+
+    public static IEnumerable<PreflightCheck> Run(SettingsSurvey survey, SettingsProposal proposal, ClusterView view, ClusterConfig config)
+    {
+        var rules = ManagedAccess.Compose(proposal.Next.Access!, config);
+        bool[] poolersAskForTls = [.. view.Poolers.Select(pooler => AsksForTls(pooler.Pooler, config)).DefaultIfEmpty(true).Distinct()];
+        PreflightCheck[] refusals =
+            [.. survey.Servers.SelectMany(node => Refusals(node.Key, node.Value, poolersAskForTls, rules, proposal, config)).Distinct()];
+        HbaRule[] added = [.. proposal.Next.Access!.Rules.Except(proposal.Before.Access!.Rules).Select(HbaRule.Parse)];
+        return
+        [
+            .. refusals.Length > 0 ? refusals : [new(Sessions, CheckStatus.Passed, "the new rules accept every connected session")],
+            .. AdmissionChecks.Run(survey.Servers, proposal.Before.Access, proposal.Next.Access, config),
+            .. from rule in added
+               let earlier = rules.TakeWhile(r => r != rule).FirstOrDefault(r => HbaMatcher.Shadows(r, rule))
+               where earlier is not null
+               select new PreflightCheck("AccessOrder", CheckStatus.Warning,
+                   SettingSecrets.ShowRule($"'{rule.Text}' has no effect, because '{earlier.Text}' matches first"),
+                   earlier.Comment == ManagedAccess.Generated
+                       ? "add 'generated agents|replication TYPE METHOD' instead"
+                       : "choose another position"),
+            .. added.SelectMany(rule => Exemptions(rule, rules)),
+            .. added.SelectMany(rule => StillAdmitted(rule, rules, survey.Servers.Values.First().Addresses)),
+            .. rules.Except(ManagedAccess.Compose(proposal.Before.Access, config))
+                .Where(rule => rule is { Method: "trust", Type: not "local" }).Select(rule => new PreflightCheck(
+                SettingsChecks.Guarantees, CheckStatus.Warning, $"'{rule.Text}' admits clients without authentication")),
+        ];
+    }
+
+    /// <summary>An error in pg_hba.conf would make every node's confirmation fail, and the rollback too.</summary>
+    public static IEnumerable<PreflightCheck> OfUnchangedFiles(SettingsSurvey survey) =>
+        from node in survey.Servers
+        from error in node.Value.Errors
+        where error.Contains(node.Value.Settings["hba_file"].Value, StringComparison.Ordinal)
+        select new PreflightCheck(
+            "ConfigurationFiles", CheckStatus.Failed, $"{node.Key}: {error}", "correct the file", Reason.InvalidConfiguration);
+
+    /// <summary>Warns when a rule rejects one of the cluster's own roles by name, which the generated rules still admit.</summary>
+    public static IEnumerable<PreflightCheck> Exemptions(HbaRule rule, IEnumerable<HbaRule> file) =>
+        from generated in file.TakeWhile(r => r != rule)
+        where rule is { Rejects: true, Type: not "local" } && generated is { Comment: ManagedAccess.Generated, User: not "all" }
+            && HbaFile.Items(rule.User).Select(HbaFile.Unquote).Contains(HbaFile.Unquote(generated.User))
+            && HbaFile.Items(rule.Database).Any(name => (name == "replication") == (generated.Database == "replication"))
+            && HbaMatcher.Shadows(rule, rule with { Address = generated.Address }) && !HbaMatcher.Shadows(generated, rule)
+        group generated.Address by generated.User into role
+        select new PreflightCheck("AccessOrder", CheckStatus.Warning,
+            $"'{rule.Text}' does not apply to {role.Key} from {string.Join(", ", role.Distinct())}, because the nodes use that role",
+            "give the cluster its own roles in postgres.user and postgres.replication_user");
+
+    /// <summary>
+    /// Warns of the logins that a rejection matches, but that an earlier rule admits. The cluster's own logins are always admitted, so
+    /// they are named only where the rejection requires an encryption.
+    /// </summary>
+    public static IEnumerable<PreflightCheck> StillAdmitted(
+        HbaRule rule, IReadOnlyList<HbaRule> file, IReadOnlyDictionary<string, IReadOnlyList<string>> hosts) =>
+        from admission in rule.Rejects && !PoolerRulePosition.IsFinal(rule) ? AccessComparison.Admissions([rule, .. file], file, hosts) : []
+        let isGenerated = admission.After.Comment == ManagedAccess.Generated
+        where !HbaMatcher.Shadows(admission.After, rule) && !(isGenerated && rule.Type == "host")
+        select new PreflightCheck("AccessOrder", CheckStatus.Warning,
+            SettingSecrets.ShowRule($"'{rule.Text}' does not apply to the logins that '{admission.After.Text}' admits first"),
+            isGenerated ? "also add 'generated agents|replication TYPE METHOD'" : "choose an earlier position, unless that is intended");
+
+    /// <summary>A pooler that does not report its mode is assumed to have the generated template.</summary>
+    private static bool AsksForTls(PoolerInfo pooler, ClusterConfig config) =>
+        pooler.Settings?.ServerTlsMode is { } mode ? LoginRule.AsksForTls(mode) : config.Postgres.CaFile.Length > 0;
+
+    private static IEnumerable<PreflightCheck> Refusals(
+        string node, NodeConfiguration server, bool[] poolersAskForTls, IReadOnlyList<HbaRule> rules, SettingsProposal proposal,
+        ClusterConfig config)
+    {
+        var (matcher, old) = (new HbaMatcher(server.Addresses), SettingsAssessment.RulesIn(server));
+        string[] members = [.. config.Nodes.Select(n => n.Host).SelectMany(matcher.AddressesOf)];
+        string[] poolers = [.. config.PoolerHosts.SelectMany(matcher.AddressesOf)];
+        var offersTls = server.Settings.GetValueOrDefault("ssl")?.Value == "on";
+
+        // An idle pooler has no session.
+        foreach (var login in server.Logins.Concat(
+            from address in poolers
+            from asksForTls in poolersAskForTls
+            select new SessionLogin(address, HbaMatcher.AnyName, HbaMatcher.AnyName, offersTls && asksForTls)))
+        {
+            var (before, (after, isCertain)) = (matcher.Find(old, login).Rule, matcher.Find(rules, login));
+            var effect = after is not { Rejects: false } ? $"{(isCertain ? "refuse" : "may refuse")} {Describe(login)}"
+                : !isCertain ? $"may refuse {Describe(login)}"
+                : before is { Rejects: false } && NeedsOtherCredentials(before, after)
+                    ? $"require {after.Method.Split(' ')[0]} authentication of {Describe(login)}"
+                : null;
+            if (effect is not null && before is not { Rejects: true })
+            {
+                var isMember = poolers.Contains(login.Address) || (login.Database is null && members.Contains(login.Address));
+                yield return isMember && isCertain && !IsRequested(login, after, proposal, config)
+                    ? new("AccessMembers", CheckStatus.Failed,
+                        $"on {node}, the new rules {effect}, which is a node or pooler of the cluster",
+                        "change the rules, or add 'generated poolers TYPE METHOD'; "
+                            + "to require TLS, first set ssl on the servers and server_tls_sslmode in the poolers' templates; "
+                            + "to exclude a role that uses a pooler, terminate its sessions first",
+                        Reason.InvalidArgument)
+                    : new(Sessions, CheckStatus.Warning, $"on {node}, the new rules {effect}",
+                        "connected sessions continue, but cannot reconnect");
+            }
+        }
+    }
+
+    /// <summary>
+    /// True when the request changes the generated rule for this login, so that a confirmation is enough. The rollout verifies the logins
+    /// of agents and standbys, but has no password with which to verify that of a pooler.
+    /// </summary>
+    private static bool IsRequested(SessionLogin login, HbaRule? after, SettingsProposal proposal, ClusterConfig config)
+    {
+        var (before, next) = (proposal.Before.Access!, proposal.Next.Access!);
+        return login.Database is null ? before.Replication != next.Replication
+            : login.User == config.Postgres.User ? before.Agents != next.Agents
+            : before.Poolers != next.Poolers && after?.Method == next.Poolers.Method;
+    }
+
+    private static bool NeedsOtherCredentials(HbaRule before, HbaRule after) =>
+        before.Method != after.Method && after.Method != "trust" && !(before.UsesPassword && after.UsesPassword);
+
+    private static string Describe(SessionLogin login) => login.Sessions == 0 ? $"logins from {login.Address}" : string.Create(
+        CultureInfo.InvariantCulture,
+        $"{login.User} on {login.Database ?? "replication"} from {login.Address ?? "the Unix socket"} (sessions: {login.Sessions})");
+}

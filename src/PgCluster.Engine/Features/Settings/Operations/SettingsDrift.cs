@@ -1,0 +1,97 @@
+using System.Globalization;
+using PgCluster.Engine.Access;
+
+namespace PgCluster.Engine.Features.Settings;
+
+/// <summary>Finds where a file differs from the stored settings, and where a node does not run with them.</summary>
+internal static class SettingsDrift
+{
+    private const string All = SettingValues.AllNodes;
+
+    /// <summary>A part that the cluster does not manage yet is compared as it would be imported.</summary>
+    public static IEnumerable<SettingDifference> OfFile(SettingsProposal file, SettingsSurvey survey)
+    {
+        var (stored, wanted) = (survey.ManagedOrImported, file.Next.Settings ?? survey.ManagedOrImported);
+        var values = stored.Entries().Concat(wanted.Entries()).Select(entry => (entry.Scope, entry.Name)).Distinct()
+            .Where(key => stored.Find(key.Scope, key.Name) != wanted.Find(key.Scope, key.Name))
+            .Select(key => Value(key.Name, key.Scope, wanted.Find(key.Scope, key.Name), stored.Find(key.Scope, key.Name),
+                "the file differs from the cluster"));
+        var logins = LoginsOf(file.Next).Zip(LoginsOf(file.Before)).Where(pair => pair.First != pair.Second).Select(pair =>
+            new SettingDifference(SettingsAssessment.AccessName, All, SettingSecrets.ShowRule(pair.First.ToString()),
+                SettingSecrets.ShowRule(pair.Second.ToString()), "the file differs from the cluster"));
+        return values.Concat(logins).Concat(
+            Rules(All, Parse(file.Next.Access?.Rules), Parse(file.Before.Access?.Rules), "the file differs from the cluster"));
+
+        static GeneratedLogin[] LoginsOf(SettingsRevision revision) => revision.Access is { } access ? GeneratedLogin.Of(access) : [];
+
+        static IEnumerable<HbaRule> Parse(IEnumerable<string>? rules) => (rules ?? []).Select(HbaRule.Parse);
+    }
+
+    /// <summary>A node that could not be read is a difference, so that a drift check never passes without it.</summary>
+    public static IEnumerable<SettingDifference> OfNodes(SettingsSurvey survey, ClusterConfig config) =>
+    [
+        .. survey.Unread.Select(node => new SettingDifference("", node.Key, "", "", $"the node could not be read: {node.Value.Message}")),
+        .. survey.Servers.SelectMany(node => OfNode(node.Key, node.Value, survey.Record.Current, config)),
+    ];
+
+    private static IEnumerable<SettingDifference> OfNode(
+        string node, NodeConfiguration server, SettingsRevision current, ClusterConfig config)
+    {
+        if (server.Revision != current.Number)
+        {
+            yield return new(
+                SettingPolicy.Revision, node, Text(current.Number), Text(server.Revision), "the node has loaded another revision");
+        }
+
+        foreach (var error in server.Errors)
+        {
+            yield return new("", node, "", "", $"the configuration has an error: {error}");
+        }
+
+        var wanted = (current.Settings ?? SettingValues.Empty).For(node);
+        foreach (var name in wanted.Keys.Union(
+            server.Settings.Where(s => s.Value.Source == SettingSource.Cluster || s.Value.PendingRestart).Select(s => s.Key)))
+        {
+            var setting = server.Settings.GetValueOrDefault(name);
+            var written = setting?.FileValue is { } text ? SettingText.Normalize(text, setting) : null;
+            var cause = setting is { PendingRestart: true } ? "a restart is pending"
+                : name == SettingPolicy.Revision ? null
+                : setting is { Source: SettingSource.CommandLine } && !SettingText.IsInForce(wanted.GetValueOrDefault(name), setting)
+                    ? "the postmaster's command line overrules it"
+                : written == wanted.GetValueOrDefault(name) || setting?.FileValue == wanted.GetValueOrDefault(name) ? null
+                : setting?.Source == SettingSource.AlterSystem ? "postgresql.auto.conf overrules it"
+                : "a configuration file was edited";
+            if (cause is not null)
+            {
+                yield return Value(name, node, wanted.GetValueOrDefault(name),
+                    setting is { PendingRestart: false, Source: not SettingSource.CommandLine } ? written : setting?.Value, cause);
+            }
+        }
+
+        var rules = current.Access is { } access
+            ? Rules(node, ManagedAccess.Compose(access, config), SettingsAssessment.RulesIn(server), "pg_hba.conf was edited")
+            : [];
+        foreach (var rule in rules)
+        {
+            yield return rule;
+        }
+
+        static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+    }
+
+    private static SettingDifference Value(string name, string node, string? expected, string? actual, string cause) =>
+        new(name, node, SettingSecrets.Show(name, expected ?? ""), SettingSecrets.Show(name, actual ?? ""), cause);
+
+    private static IEnumerable<SettingDifference> Rules(
+        string node, IEnumerable<HbaRule> expectedRules, IEnumerable<HbaRule> actualRules, string cause)
+    {
+        string[] expected = [.. expectedRules.Select(rule => rule.Text)], actual = [.. actualRules.Select(rule => rule.Text)];
+        (string Expected, string Actual)[] pairs =
+            [.. expected.Except(actual).Select(rule => (rule, "")), .. actual.Except(expected).Select(rule => ("", rule))];
+
+        // The same rules in another order are a difference too.
+        return (pairs.Length > 0 ? pairs : expected.Zip(actual).Where(pair => pair.First != pair.Second).Take(1)).Select(pair =>
+            new SettingDifference(
+                SettingsAssessment.AccessName, node, SettingSecrets.ShowRule(pair.Item1), SettingSecrets.ShowRule(pair.Item2), cause));
+    }
+}

@@ -1,0 +1,130 @@
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Features.Settings;
+
+/// <summary>The revision that a request asks for.</summary>
+/// <param name="Fallback">The revision to which a failed rollout returns.</param>
+/// <param name="Before">The same, with what this change imports from the nodes' files.</param>
+/// <param name="Next">The requested revision.</param>
+/// <param name="Requested">The settings that the request names, whether or not their stored value changes.</param>
+internal sealed record SettingsProposal(
+    SettingsRevision Fallback, SettingsRevision Before, SettingsRevision Next, IReadOnlySet<string> Requested)
+{
+    /// <summary>True when the change depends on the files of all nodes.</summary>
+    public bool Imports { get; init; }
+
+    /// <summary>Warnings about the parts of the request that change nothing.</summary>
+    public IReadOnlyList<PreflightCheck> Notes { get; init; } = [];
+
+    /// <summary>True when the nodes' pg_hba.conf is written.</summary>
+    public bool WritesAccess => Next.Access?.Revision == Next.Number;
+
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, <see cref="Reason.NodeNotFound"/>.</exception>
+    public static SettingsProposal Of(SettingsRequest request, SettingsSurvey survey, ClusterConfig config, string primary)
+    {
+        var file = request.FileText is { } text ? SettingsFile.Parse(text) : null;
+        var server = survey.Servers[primary];
+        var fallback = survey.StoreIsBehind ? Recover(survey, config, primary) : survey.Record.Current;
+        var changesAccess = (request.AddRules ?? request.RemoveRules ?? request.Rules ?? file?.Rules) is not null;
+        var importsSettings = fallback.Settings is null && (request.Values is not null || request.Merge);
+        var before = fallback with
+        {
+            Settings = importsSettings ? SettingsImport.OfAllFiles(survey.Servers) : fallback.Settings,
+            Access = fallback.Access ?? (changesAccess ? AccessEdit.Import(primary, server, config) : null),
+        };
+        var lines = (file?.Settings?.Entries() ?? [])
+            .ToLookup(entry => request.Merge && entry.Scope == SettingValues.AllNodes && !SettingPolicy.IsMerged(entry.Name, config));
+        var (skipped, applied) = (lines[true], lines[false]);
+        var edits = file?.Settings is not null
+            ? [.. applied.Select(entry => (entry.Scope, entry.Name, Value: (string?)entry.Value))]
+            : Edits(request);
+        var settings = edits.Length == 0 ? before.Settings : edits.Aggregate(
+            file is null || request.Merge ? before.Settings! : SettingValues.Empty,
+            (values, edit) =>
+                Apply(values, edit with { Scope = ScopeOf(edit.Scope, before, config) }, before.Settings, server, request));
+        var number = Math.Max(survey.LastNumber, fallback.Number) + 1;
+        var access = changesAccess
+            ? AccessEdit.Apply(before.Access!, request with { Rules = request.Rules ?? file?.Rules }, number)
+            : before.Access;
+        return new(fallback, before, new(number) { Settings = settings, Access = access }, edits.Select(edit => edit.Name).ToHashSet())
+        {
+            Imports = importsSettings || survey.StoreIsBehind || (changesAccess && fallback.Access is null),
+            Notes =
+            [
+                .. Note(skipped.Select(entry => entry.Name), "these lines belong to the agent or to one host, and are skipped"),
+                .. Note(edits.Where(e => e.Value == SettingSecrets.Mask).Select(e => e.Name),
+                    "these values are masked, and stay as they are now"),
+            ],
+        };
+
+        static PreflightCheck[] Note(IEnumerable<string> names, string text) =>
+            string.Join(", ", names.Distinct()) is [_, ..] list ? [new("SettingsFile", CheckStatus.Warning, $"{text}: {list}")] : [];
+    }
+
+    /// <summary>The settings whose value may change on a node.</summary>
+    public IEnumerable<string> NamesFor(string node)
+    {
+        var (before, next) = ((Before.Settings ?? SettingValues.Empty).For(node), (Next.Settings ?? SettingValues.Empty).For(node));
+        return before.Keys.Union(next.Keys).Where(name => before.GetValueOrDefault(name) != next.GetValueOrDefault(name)).Union(Requested)
+            .Order(StringComparer.Ordinal);
+    }
+
+    /// <summary>True when the value of a node, or the value for all nodes, changes.</summary>
+    public bool Changes(string scope, string name) => Before.Settings?.Find(scope, name) != Next.Settings?.Find(scope, name);
+
+    /// <summary>True when the stored settings and rules stay the same.</summary>
+    public bool KeepsContent() =>
+        (Next with { Number = 0, Access = Next.Access is { } next ? next with { Revision = 0 } : null }).ToJson()
+        == (Fallback with { Number = 0, Access = Fallback.Access is { } old ? old with { Revision = 0 } : null }).ToJson();
+
+    /// <summary>The revision that the nodes' files have, in place of the one that etcd has lost.</summary>
+    private static SettingsRevision Recover(SettingsSurvey survey, ClusterConfig config, string primary) => new(survey.LastNumber + 1)
+    {
+        Settings = SettingsImport.OfManagedFiles(survey.Servers) is var values && values.Entries().Any() ? values : null,
+        Access = survey.Servers[primary].AccessFile.Contains(ManagedAccess.Generated, StringComparison.Ordinal)
+            ? AccessEdit.Import(primary, survey.Servers[primary], config) with { Revision = survey.LastNumber + 1 }
+            : null,
+    };
+
+    private static (string Scope, string Name, string? Value)[] Edits(SettingsRequest request) =>
+    [
+        .. from scope in request.Nodes ?? [SettingValues.AllNodes]
+           from entry in request.Values ?? new Dictionary<string, string?>()
+           select (scope, entry.Key.Trim().ToLowerInvariant(), entry.Value is { } value ? SettingText.Unquote(value) : null),
+    ];
+
+    /// <summary>A removed node is accepted while it has values, so that they can be exported, imported and reset.</summary>
+    private static string ScopeOf(string scope, SettingsRevision before, ClusterConfig config) =>
+        scope == SettingValues.AllNodes || before.Settings?.Nodes.ContainsKey(scope) == true
+            || config.Nodes.Any(node => node.Name == config.NodeNamed(scope))
+            ? config.NodeNamed(scope)
+            : throw new PgClusterException(
+                Reason.NodeNotFound, $"no node is named {scope}; the nodes are {string.Join(", ", config.Nodes.Select(n => n.Name))}");
+
+    private static SettingValues Apply(
+        SettingValues values, (string Scope, string Name, string? Value) edit, SettingValues? before, NodeConfiguration server,
+        SettingsRequest request)
+    {
+        var (scope, name, value) = edit;
+        var setting = server.Settings.GetValueOrDefault(name);
+        var stored = before?.Find(scope, name);
+        var problem = value is null && stored is not null ? null
+            : !SettingText.IsName(name) || (setting is null && !name.Contains('.', StringComparison.Ordinal))
+                ? "PostgreSQL has no such setting"
+                    + (Suggestion.For(name, server.Settings.Keys) is { } near ? $"; did you mean {near}?" : "")
+            : SettingPolicy.WhyRefused(name) is { } why ? why + (request.FileText is null ? "" : "; -Merge (--merge) skips such lines")
+            : value is null ? null
+            : value.AsSpan().ContainsAny('\n', '\r', '\0') ? "the value contains a line break"
+            : value == SettingSecrets.Lost
+                ? "the secret of that revision is no longer stored; write it into the file, or ******** to keep the current one"
+            : value == SettingSecrets.Mask && stored is null ? "the value is masked, and the cluster does not store the secret"
+            : scope != SettingValues.AllNodes && StandbyLimits.Names.Contains(name) ? "it must have the same value on all nodes"
+            : SettingText.IsMemory(setting) && value is not ("0" or "-1")
+                && request.Numbers?.Contains(name, StringComparer.OrdinalIgnoreCase) == true
+                ? $"the number {value} has no unit; write the size in quotes, for example '64MB'"
+            : null;
+        return problem is null
+            ? values.With(scope, name, value == SettingSecrets.Mask ? stored : value is null ? null : SettingText.Normalize(value, setting))
+            : throw new PgClusterException(Reason.InvalidArgument, $"cannot change {name}: {problem}") { Target = name };
+    }
+}

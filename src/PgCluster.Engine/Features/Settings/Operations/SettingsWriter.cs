@@ -1,0 +1,67 @@
+namespace PgCluster.Engine.Features.Settings;
+
+/// <summary>The writes of one rollout to etcd. Each can be repeated after a lost response.</summary>
+/// <param name="planned">The key as the plan saw it.</param>
+internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, SettingsProposal proposal)
+{
+    private const int MostRevisions = 100;
+
+    private SettingsRevision Next => proposal.Next;
+
+    /// <summary>Makes the new revision the desired one of these nodes.</summary>
+    public async Task ExtendAsync(IReadOnlyList<string> nodes, OperationToken operation, CancellationToken cancellationToken)
+    {
+        var entry = await store.GetAsync(StoreKeys.Settings, cancellationToken);
+        if (entry?.ModRevision != planned?.ModRevision && SettingsRecord.Read(entry)?.Rollout?.LockRevision != operation.LockRevision)
+        {
+            throw new PgClusterException(Reason.PlanStale, "the cluster's settings changed after planning");
+        }
+
+        var record = new SettingsRecord(proposal.Fallback, Next.Number) { Rollout = new(Next, nodes, operation.LockRevision) };
+        await CommitAsync(entry, operation, [new StoreOperation.Put(StoreKeys.Settings, record.ToJson())], cancellationToken);
+    }
+
+    public async Task AcceptAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        var entry = await store.GetAsync(StoreKeys.Settings, cancellationToken);
+        if (SettingsRecord.Read(entry)?.Current.Number != Next.Number)
+        {
+            var surplus = await store.ListSurplusAsync(StoreKeys.SettingsHistory, MostRevisions - 1, cancellationToken);
+            await CommitAsync(
+                entry, operation,
+                [
+                    new StoreOperation.Put(StoreKeys.Settings, new SettingsRecord(Next, Next.Number).ToJson()),
+                    new StoreOperation.Put(
+                        StoreKeys.SettingsRevision(Next.Number), SettingsHistory.EntryOf(proposal.Fallback, Next).ToJson()),
+                    .. surplus.Take(1).Select(key => new StoreOperation.Delete(key)),
+                ],
+                cancellationToken);
+        }
+    }
+
+    /// <summary>
+    /// Removes the rollout, also after the lock was lost. Returns false if it never began, or another one has replaced it.
+    /// </summary>
+    public async Task<bool> WithdrawAsync(long lockRevision, CancellationToken cancellationToken)
+    {
+        var entry = await store.GetAsync(StoreKeys.Settings, cancellationToken);
+        return SettingsRecord.Read(entry) is { } record && record.Rollout?.LockRevision == lockRevision
+            && (await store.CommitAsync(
+                [StoreCondition.Unchanged(StoreKeys.Settings, entry)],
+                [new StoreOperation.Put(StoreKeys.Settings, (record with { Rollout = null }).ToJson())], cancellationToken)).Succeeded;
+    }
+
+    private async Task CommitAsync(
+        StoreEntry? entry, OperationToken operation, IReadOnlyList<StoreOperation> writes, CancellationToken cancellationToken)
+    {
+        StoreCondition[] conditions =
+        [
+            StoreCondition.Unchanged(StoreKeys.Settings, entry),
+            new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision),
+        ];
+        if (!(await store.CommitAsync(conditions, writes, cancellationToken)).Succeeded)
+        {
+            throw new PgClusterException(Reason.LockLost, "the operation no longer holds the cluster lock") { IsUndoSafe = true };
+        }
+    }
+}

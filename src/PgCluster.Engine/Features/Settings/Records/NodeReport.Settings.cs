@@ -1,0 +1,10 @@
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Cluster;
+
+internal sealed partial record NodeReport
+{
+    /// <summary>The state of the managed settings; null when the cluster has none, and from an older agent.</summary>
+    public SettingsStatus? Settings { get; init; }
+}

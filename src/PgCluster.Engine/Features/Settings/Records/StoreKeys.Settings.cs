@@ -1,0 +1,19 @@
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Store;
+
+internal sealed partial record StoreKeys
+{
+    /// <summary>The desired PostgreSQL settings and pg_hba.conf rules; absent until they are first changed.</summary>
+    public const string Settings = "/settings";
+
+    /// <summary>Prefix of the accepted revisions of <see cref="Settings"/>, without their secrets.</summary>
+    public const string SettingsHistory = "/settings-history/";
+
+    /// <summary>The standby that is restarting to lower its limits, under a lease that is not renewed.</summary>
+    public const string RestartTurn = "/restart-turn";
+
+    public static string SettingsRevision(long number) =>
+        SettingsHistory + number.ToString("D10", System.Globalization.CultureInfo.InvariantCulture);
+}

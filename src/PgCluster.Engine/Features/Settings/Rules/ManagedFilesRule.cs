@@ -1,0 +1,34 @@
+using PgCluster.Engine.Access;
+
+namespace PgCluster.Engine.Features.Settings;
+
+internal static class ManagedFilesRule
+{
+    /// <summary>The content of a node's files at a revision.</summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidConfiguration"/>: the revision was not written by PgCluster.
+    /// </exception>
+    public static ManagedFiles For(SettingsRevision revision, ClusterConfig config, string node)
+    {
+        var values = (revision.Settings ?? SettingValues.Empty).For(node);
+        try
+        {
+            return values.FirstOrDefault(v => !SettingText.IsName(v.Key) || SettingPolicy.WhyRefused(v.Key) is not null
+                || v.Value.AsSpan().ContainsAny('\n', '\r', '\0')).Key is { } name
+                ? throw new FormatException($"the setting {name} is not allowed")
+                : new(
+                    revision.Number, values,
+                    revision.Access is { } access
+                        ? [.. ManagedAccess.Compose(access, config).Select(rule => HbaRule.Parse(rule.ToString()).ToString())]
+                        : null,
+                    revision.Access?.Revision ?? 0)
+                {
+                    NodeOverrides = [.. values.Keys.Where(key => revision.Settings!.Find(node, key) is not null)],
+                };
+        }
+        catch (FormatException e)
+        {
+            throw new PgClusterException(Reason.InvalidConfiguration, $"the cluster's settings are invalid: {e.Message}", e);
+        }
+    }
+}

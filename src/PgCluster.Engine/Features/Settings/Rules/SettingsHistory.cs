@@ -1,0 +1,41 @@
+namespace PgCluster.Engine.Features.Settings;
+
+/// <summary>
+/// The accepted revisions. They contain no secrets, so a mask can stand for the stored secret only if that has not changed since.
+/// </summary>
+internal static class SettingsHistory
+{
+    public static SettingsRevision EntryOf(SettingsRevision previous, SettingsRevision next) => SettingSecrets.Show(next) with
+    {
+        KeptSecrets = [.. SecretsOf(next).Intersect(SecretsOf(previous)).Select(secret => secret.Key)],
+    };
+
+    /// <summary>
+    /// A revision in which each secret that may have changed is <see cref="SettingSecrets.Lost"/>; null if it is not kept.
+    /// </summary>
+    public static SettingsRevision? Find(long number, IEnumerable<StoreEntry> history)
+    {
+        var revisions = history.Select(entry => SettingsRevision.FromJson(entry.Value)).OfType<SettingsRevision>().ToList();
+        return revisions.Find(revision => revision.Number == number) is { } found ? Map(SettingSecrets.Show(found), Mark) : null;
+
+        string Mark(string key, string text) =>
+            revisions.TrueForAll(later => later.Number <= number || later.KeptSecrets?.Contains(key) == true)
+            ? text
+            : text.Replace(SettingSecrets.Mask, SettingSecrets.Lost, StringComparison.Ordinal);
+    }
+
+    private static SettingsRevision Map(SettingsRevision shown, Func<string, string, string> mark) => shown with
+    {
+        Settings = shown.Settings is { } settings
+            ? SettingValues.Of(settings.Entries().Select(entry => entry with { Value = mark($"{entry.Scope}/{entry.Name}", entry.Value) }))
+            : null,
+        Access = shown.Access is { } access ? access with { Rules = [.. access.Rules.Select(rule => mark(rule, rule))] } : null,
+    };
+
+    private static IEnumerable<(string Key, string Value)> SecretsOf(SettingsRevision revision) =>
+    [
+        .. (revision.Settings?.Entries() ?? []).Where(entry => SettingSecrets.IsSecret(entry.Name, entry.Value))
+            .Select(entry => ($"{entry.Scope}/{entry.Name}", entry.Value)),
+        .. (revision.Access?.Rules ?? []).Select(rule => (Key: SettingSecrets.ShowRule(rule), Value: rule)).Where(r => r.Key != r.Value),
+    ];
+}

@@ -1,0 +1,346 @@
+using System.Globalization;
+using PgCluster.Engine.Poolers;
+
+namespace PgCluster.Engine.Features.Switchover;
+
+/// <summary>
+/// The clients' way through the poolers of a cluster, led to another database or, on the way back, to the cluster's primary again. For one
+/// caller at a time. Disposing resumes the poolers and gives the lock back; what was announced and not switched it leaves to the primary's
+/// agent, which looks whether the pointer was flipped: a caller that goes down may not know.
+/// </summary>
+internal sealed class PoolerRoute : IClientRoute
+{
+    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly IClusterStore _store;
+    private readonly IClusterPeers _peers;
+    private readonly ClusterConfig _config;
+    private readonly TimeProvider _time;
+    private readonly string _holder;
+    private readonly bool _back;
+    private readonly StoreKeys _keys;
+    private readonly string _leaseId;
+    private readonly CancellationTokenSource _stopLost;
+    private Redirect _redirect;
+    private PoolerGroup? _poolers;
+    private IStoreLock? _lock;
+    private Redirect? _standing;
+    private bool _announced;
+    private bool _stopped;
+    private bool _switched;
+    private long _stoppedAt;
+    private CancellationTokenRegistration _lockLost;
+
+    /// <summary>Makes a route; nothing happens before <see cref="PrepareAsync"/>.</summary>
+    /// <param name="store">The cluster's store.</param>
+    /// <param name="peers">The way to its keepers.</param>
+    /// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
+    /// <param name="redirect">Where to; on the way back, where clients are led now. Its state does not count.</param>
+    /// <param name="holder">user@host of who asks.</param>
+    /// <param name="back">True for the way back to the cluster's primary.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: no pooler could lead there.</exception>
+    public PoolerRoute(
+        IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, Redirect redirect, string holder, bool back)
+    {
+        if (!redirect.IsUsable)
+        {
+            throw new PgClusterException(
+                Reason.InvalidArgument,
+                "repointing the poolers requires a host name or address, a port from 1 to 65535, and the names of both databases");
+        }
+
+        _store = store;
+        _peers = peers;
+        _config = config;
+        _time = time;
+        _redirect = redirect with { State = RedirectState.Pending };
+        _holder = holder;
+        _back = back;
+        _keys = new StoreKeys(config.Etcd.PrimaryKey);
+        _leaseId = redirect.RunId.ToString("n");
+        _stopLost = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
+    }
+
+    public CancellationToken StopLost => _stopLost.Token;
+
+    /// <summary>What is known of the two servers.</summary>
+    public MoveServers Servers { get; init; } = new();
+
+    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("PrepareAsync has not run yet");
+
+    /// <summary>
+    /// Takes the cluster's lock, so that no failover happens meanwhile, looks at every pooler, announces the redirect, and waits until
+    /// every proxy has tried it on paper.
+    /// </summary>
+    public async Task<string> PrepareAsync(CancellationToken cancellationToken)
+    {
+        _lock ??= await _store.AcquireLockAsync(
+            _keys.Lock,
+            new LockHolder(
+                _holder,
+                _back ? $"rollback of the database move to {_redirect}" : $"database move of {_redirect.SourceDatabase} to {_redirect}"),
+            _config.Failover.LockTtl, _config.Failover.LockTimeout, cancellationToken);
+        var current = MemberOverlay.Apply(_config, await Members.ReadAsync(_store, cancellationToken));
+        _poolers = await PoolerGroup.FindAsync(_store, _peers, current, cancellationToken);
+        if (_poolers.Names.Count == 0)
+        {
+            throw new PgClusterException(Reason.PoolerNotFound, $"cluster {_config.Name} has no pooler to repoint");
+        }
+
+        var entry = await _store.GetAsync(StoreKeys.Redirect, cancellationToken);
+        _standing = Redirect.FromJson(entry?.Value);
+        if (_back)
+        {
+            // By its run too: after a failover the same database has another address.
+            if (_standing is not ({ State: RedirectState.Active } or { PointsOutsideCluster: true })
+                || (_standing.Target != _redirect.Target && (_standing.RunId, _standing.Database) != (_redirect.RunId, _redirect.Database)))
+            {
+                throw new PgClusterException(
+                    Reason.PreflightFailed, $"the poolers of {_config.Name} point to {Now(entry)}, not to {_redirect}");
+            }
+        }
+        else
+        {
+            var before = _standing?.RunId == _redirect.RunId ? _standing.Before : _standing?.InForce;
+            if ((entry is not null && _standing is null) || (before is not null && !IsSource(before)))
+            {
+                throw new PgClusterException(
+                    Reason.PreflightFailed, $"the poolers of {_config.Name} already point to {Now(entry)}");
+            }
+
+            var identity = await _store.GetAsync(StoreKeys.Cluster, cancellationToken);
+            _redirect = RouteRule.Decide(_redirect, before, Servers, current, ClusterRecord.FromJson(identity?.Value)?.SystemIdentifier);
+        }
+
+        await AtOnce.EachAsync(_poolers.Names, async name =>
+        {
+            var pooler = await _poolers.Keeper(name).GetAsync(cancellationToken);
+            if (pooler.State != PoolerState.Active)
+            {
+                throw new PgClusterException(
+                    Reason.PreflightFailed, $"the pooler is already {pooler.State}: {pooler.Evidence}") { Target = name };
+            }
+
+            if (pooler.Obstacle is { } obstacle)
+            {
+                throw new PgClusterException(Reason.PreflightFailed, $"the pooler cannot be paused: {obstacle}") { Target = name };
+            }
+
+            if (pooler.IsPgcm)
+            {
+                throw new PgClusterException(
+                    Reason.ForeignAgent,
+                    "the pooler is controlled by pgsql-cluster-manager, which can only point it to the primary") { Target = name };
+            }
+        });
+        if (_back || (_standing is { State: RedirectState.Active } && _standing.RunId == _redirect.RunId))
+        {
+            return $"{_poolers.Names.Count} poolers point to {_redirect}";
+        }
+
+        // What an earlier run left pending is replaced: the pointer in the source database names this run by now.
+        _announced = true;
+        var announced = await _store.CommitAsync(
+            [new StoreCondition.CreateRevisionIs(_lock.Key, _lock.CreateRevision), RedirectRecord.Unchanged(entry)],
+            [new StoreOperation.Put(StoreKeys.Redirect, _redirect.ToJson())], cancellationToken);
+        if (!announced.Succeeded)
+        {
+            throw new PgClusterException(
+                Reason.LockLost,
+                "could not record the pending redirect: the cluster lock was lost, or another caller changed the redirect");
+        }
+
+        await WaitForRehearsalAsync(cancellationToken);
+        return $"{_poolers.Names.Count} poolers can be repointed to {_redirect}";
+    }
+
+    /// <summary>
+    /// Pauses every pooler at once under leases. From here <c>failover.pause_timeout + failover.migrate_timeout</c> bounds everything up to
+    /// the flip.
+    /// </summary>
+    public async Task<string> StopAsync(CancellationToken cancellationToken)
+    {
+        var held = _lock ?? throw new InvalidOperationException("PrepareAsync has not run yet");
+        var options = _config.Failover;
+        _stopped = true;
+        _stoppedAt = _time.GetTimestamp();
+
+        // Counted from before the keepers count: it is over before the first of them lets clients through.
+        _stopLost.CancelAfter(options.PauseTimeout + options.MigrateTimeout);
+        _lockLost = held.Lost.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _stopLost);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopLost.Token);
+        try
+        {
+            await Poolers.PauseAsync(Poolers.Names, _leaseId, _holder, options, linked.Token);
+            linked.Token.ThrowIfCancellationRequested();
+        }
+        catch (OperationCanceledException e) when (held.Lost.IsCancellationRequested)
+        {
+            throw new PgClusterException(Reason.LockLost, "the lease of the cluster lock expired", e);
+        }
+        catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new PgClusterException(
+                Reason.StepTimeout, "not every pooler was paused within failover.pause_timeout + failover.migrate_timeout", e);
+        }
+
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Poolers.Names.Count} poolers paused for at most {options.PauseExpiry.TotalSeconds:0.###} s");
+    }
+
+    /// <summary>
+    /// Puts the redirect into force, or takes it away on the way back, and returns when every pooler itself says that it leads there.
+    /// </summary>
+    public async Task<string> SwitchAsync(CancellationToken cancellationToken)
+    {
+        // Before anything can fail: the pointer is flipped, so from here on the announcement must not be taken back.
+        _switched = true;
+        if (!_back)
+        {
+            var revision = await RedirectRecord.ActivateAsync(_store, _redirect, cancellationToken);
+            var there = _redirect.Target with { Address = await ServerOfAsync(_redirect, cancellationToken) };
+            var confirmed = await ConfirmAsync(there, _redirect.InCluster, cancellationToken);
+            return string.Create(CultureInfo.InvariantCulture, $"{confirmed} since revision {revision}");
+        }
+
+        await RedirectRecord.RemoveAsync(_store, _standing!.RunId, _standing.State, cancellationToken);
+        var server = await ServerOfAsync(_standing.Before, cancellationToken);
+        var target = new PoolerTarget(
+            server, _standing.Before?.Database, _redirect.Database == _redirect.SourceDatabase ? null : _redirect.Database);
+        return await ConfirmAsync(target, _standing.Before is not { InCluster: false }, cancellationToken);
+    }
+
+    /// <summary>
+    /// Takes back what was announced and not switched, resumes every pooler and gives the lock back; tries all of it whatever fails.
+    /// </summary>
+    public async Task<string> ReleaseAsync(CancellationToken cancellationToken)
+    {
+        var done = new List<string>();
+        PgClusterException? error = null;
+        await TryAsync(_announced && !_switched, async () =>
+        {
+            done.Add(await RedirectRecord.RemoveAsync(_store, _redirect.RunId, RedirectState.Pending, cancellationToken)
+                ? "pending redirect removed" : "no pending redirect to remove");
+            _announced = false;
+        });
+        await TryAsync(_stopped, () => ResumeAsync(done, cancellationToken));
+        await TryAsync(_lock is not null, () => UnlockAsync(done));
+        return error is null ? string.Join(", ", done) : throw error;
+
+        async Task TryAsync(bool needed, Func<Task> action)
+        {
+            try
+            {
+                await (needed ? action() : Task.CompletedTask);
+            }
+            catch (PgClusterException e)
+            {
+                error ??= e;
+            }
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        using var budget = new CancellationTokenSource(_config.Failover.UndoTimeout, _time);
+        await (_stopped ? ResumeAsync([], budget.Token) : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (_lock is null ? Task.CompletedTask : UnlockAsync([])).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _lockLost.DisposeAsync();
+        _stopLost.Dispose();
+    }
+
+    private static string Now(StoreEntry? entry) => entry is null ? "the primary" : Redirect.FromJson(entry.Value) switch
+    {
+        null => "a destination that this version cannot read",
+        { State: RedirectState.Pending } pending =>
+            $"{pending.Before?.ToString() ?? "the primary"} (database move {pending.RunId} to {pending} is pending)",
+        var active => $"{active} (database move {active.RunId})",
+    };
+
+    private bool IsSource(Redirect standing) =>
+        standing.Database == _redirect.SourceDatabase && (standing.InCluster || standing.Target.Address == Servers.Source);
+
+    /// <summary>Waits until every pooler reports that server, and returns what they reported.</summary>
+    private async Task<string> ConfirmAsync(PoolerTarget target, bool isPrimary, CancellationToken cancellationToken)
+    {
+        var silent = await Poolers.ConfirmTargetAsync(Poolers.Names, target, cancellationToken);
+        var confirmed = Poolers.Names.Except(silent).ToArray();
+        var subject = confirmed switch
+        {
+            [] => "no pooler is known to point",
+            [var only] => $"pooler {only} points",
+            _ => $"poolers {string.Join(", ", confirmed)} point",
+        };
+        return $"{subject} to {target}{(isPrimary ? " (the primary)" : "")}"
+            + (silent.Count > 0 ? $"; not confirmed by {string.Join(", ", silent)}" : "");
+    }
+
+    /// <summary>The server that poolers lead to under a redirect, or under none.</summary>
+    private async Task<PrimaryAddress> ServerOfAsync(Redirect? redirect, CancellationToken cancellationToken) =>
+        redirect is { InCluster: false } ? redirect.Target.Address
+        : PrimaryAddress.TryParse((await _store.GetAsync(_keys.Primary, cancellationToken))?.Value, out var primary) ? primary
+        : throw new PgClusterException(Reason.NoPrimary, $"cluster {_config.Name} has no published primary to point the poolers to");
+
+    private async Task WaitForRehearsalAsync(CancellationToken cancellationToken)
+    {
+        var began = _time.GetTimestamp();
+        var patience = _config.Proxy.PoolerTimeout + _config.Proxy.GetTimeout;
+        while (true)
+        {
+            var reports = (await _store.ListAsync(StoreKeys.Proxies, cancellationToken)).Entries
+                .Select(e => ProxyReport.FromJson(e.Value)).OfType<ProxyReport>().ToDictionary(r => r.Pooler, StringComparer.Ordinal);
+            var rehearsed = reports.Values.Where(r => r.Rehearsed == _redirect.RunId).ToArray();
+            if (rehearsed.FirstOrDefault(r => ObjectionOf(r) is not null) is { } objector)
+            {
+                throw new PgClusterException(
+                    Reason.PreflightFailed,
+                    $"pooler {objector.Pooler} cannot be repointed to {_redirect}: {ObjectionOf(objector)}") { Target = objector.Pooler };
+            }
+
+            var silent = Poolers.Names.Except(rehearsed.Select(r => r.Pooler), StringComparer.Ordinal).ToArray();
+            if (silent.Length == 0)
+            {
+                return;
+            }
+
+            if (_time.GetElapsedTime(began) > patience)
+            {
+                var why = string.Join("; ", silent.Select(name => $"{name}: {(reports.TryGetValue(name, out var report)
+                    ? report.Error ?? $"its proxy (version {report.Version}) has not tested the new destination"
+                    : "its proxy is not running")}"));
+                throw new PgClusterException(
+                    Reason.PoolerUnreachable, $"not every pooler can be repointed to {_redirect}: {why}") { Target = silent[0] };
+            }
+
+            await Task.Delay(LookInterval, _time, cancellationToken);
+        }
+    }
+
+    /// <summary>
+    /// A pooler without passwords in clear text can log in only to a server that has the same verifiers, including the salt.
+    /// </summary>
+    private string? ObjectionOf(ProxyReport proxy) => proxy.Objection
+        ?? (proxy.LoginRevision is not null && !_redirect.InCluster && Servers.RolesWithOtherVerifier is [_, ..] roles
+            ? $"the password verifiers of {string.Join(", ", roles)} differ on the target, or cannot be read; "
+                + "copy them with pg_dumpall --roles-only, or give the pooler its own auth_file"
+            : null);
+
+    private async Task ResumeAsync(List<string> done, CancellationToken cancellationToken)
+    {
+        await Poolers.ResumeAsync(Poolers.Names, _leaseId, cancellationToken);
+        _stopped = false;
+        done.Add(string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Poolers.Names.Count} poolers resumed, {_time.GetElapsedTime(_stoppedAt).TotalMilliseconds:0} ms after the pause began"));
+    }
+
+    private async Task UnlockAsync(List<string> done)
+    {
+        var held = _lock!;
+        _lock = null;
+        await _lockLost.DisposeAsync();
+        await held.DisposeAsync();
+        done.Add("lock released");
+    }
+}

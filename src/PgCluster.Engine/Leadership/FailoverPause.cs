@@ -1,0 +1,77 @@
+using PgCluster.Engine.Poolers;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// Holds the agent's <see cref="FailoverState"/> and applies <see cref="PauseRule"/> whenever it changes. A transition between two paused
+/// states repeats the request, because the earlier pause may have expired.
+/// </summary>
+internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig config, NodeConfig self, TimeProvider time)
+{
+    private static readonly Task<string> Nothing = Task.FromResult("");
+
+    private readonly Lock _sync = new();
+    private PromotionPause? _held;
+
+    public FailoverState State { get; private set; } = new();
+
+    /// <summary>The latest resume.</summary>
+    public Task Resuming { get; private set; } = Task.CompletedTask;
+
+    /// <summary>
+    /// Applies one transition. Pause requests are sent before this method returns. The task never fails: it completes when the poolers have
+    /// responded, and after a resume it describes the result for each pooler.
+    /// </summary>
+    public Task<string> Apply(Func<FailoverState, FailoverState> move)
+    {
+        lock (_sync)
+        {
+            var (before, held) = (State, _held);
+            if ((State = move(before)) == before)
+            {
+                return Nothing;
+            }
+
+            _held = null;
+            return PauseRule.Decide(State.Phase) switch
+            {
+                PauseOrder.Pause => UntilPausedAsync(_held = Begin()),
+                PauseOrder.Resume when held is not null => Resume(held, null),
+                PauseOrder.ResumeOnNewPrimary => Resume(held is not null && before.Term == State.Term ? held : Begin(), NewPrimary()),
+                _ => Nothing,
+            };
+        }
+    }
+
+    private static async Task<string> UntilPausedAsync(PromotionPause pause)
+    {
+        await pause.WaitUntilPausedAsync();
+        return "";
+    }
+
+    private PoolerTarget NewPrimary()
+    {
+        var primary = config.Nodes.FirstOrDefault(n => n.Name == State.Successor) ?? self;
+        return new(new PrimaryAddress(primary.Host, primary.Port));
+    }
+
+    private PromotionPause Begin()
+    {
+        var pause = new PromotionPause(contacts, config, time, State.Term, $"agent of {self.Name}");
+        pause.Begin();
+        return pause;
+    }
+
+    private Task<string> Resume(PromotionPause pause, PoolerTarget? target)
+    {
+        var resuming = ResumeAsync();
+        Resuming = resuming;
+        return resuming;
+
+        async Task<string> ResumeAsync()
+        {
+            using var limit = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
+            return await pause.EndAsync(target, limit.Token);
+        }
+    }
+}

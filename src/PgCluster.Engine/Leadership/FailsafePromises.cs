@@ -1,0 +1,127 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// This agent's promises not to replace a leader that cannot write to etcd. Promises and votes exclude each other. The agent's gate is
+/// unsuitable for that, because a round holds it while it waits for an unreachable etcd.
+/// </summary>
+internal sealed class FailsafePromises(ClusterConfig file, LeadershipNotes notes, TimeProvider time)
+{
+    // Stands for the term of a promise that the previous agent process may have given.
+    private const string Inherited = "";
+
+    private readonly Lock _sync = new();
+
+    // By term: during a handoff, both processes of the leader ask.
+    private readonly Dictionary<string, (long At, TimeSpan Length)> _promises = [];
+    private long? _startedAt = time.GetTimestamp();
+    private TimeSpan _leaderTtl = file.Leader.Ttl;
+
+    private (string? Node, string? Term) Seen
+    {
+        get => (notes.Current.SeenLeader, notes.Current.SeenTerm);
+        set => notes.Update(note => note with { SeenLeader = value.Node, SeenTerm = value.Term });
+    }
+
+    /// <summary>See <see cref="NodeReport.LeaderPosition"/>.</summary>
+    public WalPosition? LeaderPosition { get; private set; }
+
+    /// <summary>True while a promise is in effect. It is reliable only after the first <see cref="Observe"/>.</summary>
+    public bool IsPromised
+    {
+        get
+        {
+            lock (_sync)
+            {
+                return _promises.Values.Any(promise => time.GetElapsedTime(promise.At) < promise.Length);
+            }
+        }
+    }
+
+    public NodeMemory AddTo(NodeMemory memory) =>
+        memory with { SeenLeader = Seen.Node, SeenTerm = Seen.Term, LeaderPosition = LeaderPosition };
+
+    /// <summary>Called when the previous agent process can no longer promise.</summary>
+    public void ContinueFrom(NodeMemory? memory)
+    {
+        lock (_sync)
+        {
+            (_startedAt, LeaderPosition) = (time.GetTimestamp(), memory?.LeaderPosition);
+            Seen = memory is null ? Seen : (memory.SeenLeader, memory.SeenTerm);
+        }
+    }
+
+    /// <summary>Processes a read of etcd.</summary>
+    /// <param name="leader">The leader, if it is alive. A missing key is expected when the leader cannot renew its lease.</param>
+    public void Observe(ClusterState state, LeaderRecord? leader = null)
+    {
+        lock (_sync)
+        {
+            var last = state.LastLeader;
+            Seen = leader is null ? Seen : (leader.Node, leader.Term);
+            _leaderTtl = LeaderHeartbeat.FromJson(state.Heartbeat?.Value) is { } beat ? TimeSpan.FromSeconds(beat.TtlSeconds) : _leaderTtl;
+            if (_startedAt is { } at && last is not { MayStillRun: true }
+                && (file.Leader.Failsafe || ClusterPolicy.Apply(state.Policy, file).Leader.Failsafe))
+            {
+                _promises[Inherited] = (at, _leaderTtl > file.Leader.Ttl ? _leaderTtl : file.Leader.Ttl);
+            }
+
+            _startedAt = null;
+            LeaderPosition = last is not null && LeaderPosition?.IsAheadOf(new(last.Timeline, last.Lsn ?? Lsn.Zero)) == true
+                ? LeaderPosition
+                : null;
+
+            // The server of a term that has ended accepts no writes. A restored etcd can show the end of an earlier term.
+            if (state.Leader is null && last is { Left: not null } && last.Term == Seen.Term)
+            {
+                _promises.Remove(last.Term);
+                _promises.Remove(Inherited);
+                Seen = default;
+            }
+        }
+    }
+
+    /// <summary>Returns false while a promise is in effect. Otherwise the last leader gets no further promise.</summary>
+    public bool TryBeginVote()
+    {
+        lock (_sync)
+        {
+            var mayVote = !IsPromised;
+            Seen = mayVote ? default : Seen;
+            return mayVote;
+        }
+    }
+
+    /// <summary>Returns false if this agent has voted, or has seen another leader, since it last saw this one.</summary>
+    public bool TryPromise(PromiseRequest request)
+    {
+        lock (_sync)
+        {
+            // A reload of the leader's agent begins a term that this agent may not have read before etcd failed.
+            if (Seen.Node != request.Leader && Seen.Term != request.Term)
+            {
+                return false;
+            }
+
+            if (!IsPromised)
+            {
+                _promises.Clear();
+            }
+
+            _promises[request.Term] = (time.GetTimestamp(), request.Length ?? _leaderTtl);
+            return true;
+        }
+    }
+
+    /// <summary>Called when the cluster takes another system identifier, whose positions are not comparable.</summary>
+    public void ForgetLeaderPosition() => LeaderPosition = null;
+
+    public void NoteLeaderPosition(WalPosition? position)
+    {
+        lock (_sync)
+        {
+            LeaderPosition = new[] { LeaderPosition, position }.OfType<WalPosition>().Max(WalPosition.Order);
+        }
+    }
+}

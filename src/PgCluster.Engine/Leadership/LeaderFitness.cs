@@ -1,0 +1,79 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// Tracks the timers of <see cref="StepDownRule"/> for this node, and checks that a standby could be elected if it stepped aside.
+/// </summary>
+internal sealed class LeaderFitness(NodeContext node)
+{
+    private const int MaxDoublings = 10;
+
+    private long? _servingSince;
+    private int _postmaster;
+    private long? _servedAt;
+    private (long Since, TimeSpan Before)? _silence;
+    private WalPosition? _standbyPosition;
+
+    // How often this node has stepped aside since it was last a healthy primary or a standby of another leader.
+    private int _stepAsides;
+
+    /// <summary>
+    /// Evaluates a round's probe. Returns why another node should become the leader; null if this node is not the leader or should remain
+    /// it.
+    /// </summary>
+    public async Task<string?> JudgeAsync(PostgresStatus server, ClusterState state, CancellationToken cancellationToken)
+    {
+        var healthy = node.IsHealthy(node.Self.Name);
+        var serves = node.Lease.IsHeld && server is { Role: NodeRole.Primary, State: NodeState.Running };
+        var deadline = node.Lease.IsHeld ? StepDownRule.Deadline(server, node.Config) : null;
+
+        // No round gets here while an operation has the server stopped, so only the process id shows that it was restarted.
+        (_servingSince, _postmaster) = (server.PostmasterPid == _postmaster ? _servingSince : null, server.PostmasterPid);
+        _servingSince = serves ? _servingSince ?? node.Time.GetTimestamp() : null;
+        _silence = deadline is not null ? _silence ?? (node.Time.GetTimestamp(), SilenceBeforeProbeFailed(server)) : null;
+        _servedAt = serves ? node.Time.GetTimestamp() : null;
+        _stepAsides = (serves && healthy == true) || (server.Role == NodeRole.Standby && !node.Lease.IsHeld) ? 0 : _stepAsides;
+        var isUnreachable = _servingSince is { } serving && _stepAsides == 0
+            && StepDownRule.IsUnreachable(healthy, node.Time.GetElapsedTime(serving), node.Config.Health);
+        var fault = isUnreachable ? "the health observers report that this node is unhealthy" : serves ? node.Guard.Obstacle : null;
+        if ((deadline is null && fault is null) || node.Config.Failover.Mode == FailoverMode.Manual || state.IsSuspended)
+        {
+            _standbyPosition = null;
+            return null;
+        }
+
+        var reports = await node.Store.GetReportsAsync(cancellationToken);
+        NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
+        var why = fault ?? (node.DiskRejectsWrites && _stepAsides == 0 ? server.Evidence : Overdue(server, deadline!.Value, others));
+        return why is not null && !node.Lease.IsStoreFull
+            && new ElectionBallot(state).AssumeWatchdogArmed().Rehearse(node.Config, others, node.IsHealthy).Winner is not null
+            ? why
+            : null;
+    }
+
+    /// <summary>Doubles the next deadline, so that a long recovery can still finish if no standby is elected.</summary>
+    public void SteppedAside() => _stepAsides++;
+
+    /// <summary>The time that the first failed probe has waited. It is limited, because the agent itself may have been frozen.</summary>
+    private TimeSpan SilenceBeforeProbeFailed(PostgresStatus server) => server.State == NodeState.Unknown && _servedAt is { } served
+        ? TimeSpan.FromTicks(Math.Min(node.Time.GetElapsedTime(served).Ticks, node.Config.Postgres.ConnectTimeout.Ticks))
+        : TimeSpan.Zero;
+
+    private string? Overdue(PostgresStatus server, TimeSpan deadline, NodeReport[] others)
+    {
+        // A server whose WAL still reaches the standbys is busy, not hung, unless only its old sessions write that WAL.
+        var standbyPosition = others.Where(r => r.Postgres.Role == NodeRole.Standby).Select(r => WalPosition.Of(r.Postgres))
+            .Max(WalPosition.Order);
+        if (server.SessionFault is null && _standbyPosition is not null && standbyPosition?.IsAheadOf(_standbyPosition) == true)
+        {
+            _silence = (node.Time.GetTimestamp(), TimeSpan.Zero);
+        }
+
+        _standbyPosition = standbyPosition;
+        deadline *= 1 << Math.Min(_stepAsides, MaxDoublings);
+        return node.Time.GetElapsedTime(_silence!.Value.Since) + _silence.Value.Before > deadline
+            ? $"PostgreSQL has been unable to serve clients for {DurationText.Format(deadline)}: {server.Evidence}"
+            : null;
+    }
+}

@@ -1,0 +1,97 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// Reacts to changes of the leader key and the primary key, as <see cref="NodeRule.OnNewLeader"/> decides. While clients wait for a
+/// failover, an agent without urgent work starts no extra round, so that it does not compete with the winner for etcd and the new primary.
+/// </summary>
+internal sealed class LeaderWatch(NodeContext node, NodeVoter voter)
+{
+    private bool _hasLeaderLeft;
+
+    // False when this node needs to do nothing more for the current leader.
+    private volatile bool _awaitsPublication = true;
+
+    /// <summary>The reactions that are still running.</summary>
+    public Task Unfinished { get; private set; } = Task.CompletedTask;
+
+    /// <summary>Returns true once after the leader key has been deleted.</summary>
+    public bool TakeLeaderLeft() => Interlocked.Exchange(ref _hasLeaderLeft, false);
+
+    public void OnLeaderKey(StoreEvent seen, CancellationToken cancellationToken)
+    {
+        var leader = seen is StoreEvent.Put ? LeaderRecord.FromJson(seen.After?.Value) : null;
+        if (leader is { YieldsTo: not null })
+        {
+            // There is no new leader yet, and a round would hold the gate just when the promote command arrives.
+            return;
+        }
+
+        Volatile.Write(ref _hasLeaderLeft, seen is StoreEvent.Delete);
+        if (leader is null)
+        {
+            _awaitsPublication = true;
+            node.Wake();
+        }
+        else
+        {
+            Unfinished = Task.WhenAll(Unfinished, ReactAsync(leader.Node, cancellationToken));
+        }
+    }
+
+    public void OnPrimaryKey(StoreEvent seen)
+    {
+        // The leader repairs a key that another program has changed.
+        if (seen is not StoreEvent.Put || (node.Lease.IsHeld ? seen.After?.Value != node.Address : _awaitsPublication))
+        {
+            node.Wake();
+        }
+    }
+
+    private async Task ReactAsync(string leader, CancellationToken cancellationToken)
+    {
+        var isDone = false;
+        try
+        {
+            // Wait for the gate: a vote or promotion in progress finishes first and updates the server's status.
+            using var gate = await node.EnterAsync(cancellationToken);
+            var address = NodeContext.TextOf(node.UpstreamOf(leader));
+            isDone = NodeRule.OnNewLeader(node.Self.Name, leader, address, node.Status, node.Lease.IsHeld, node.Jobs.Current?.Info) switch
+            {
+                LeaderReaction.Follow => await FollowAsync(cancellationToken),
+                var reaction => reaction == LeaderReaction.None,
+            };
+        }
+        catch (PgClusterException e)
+        {
+            node.LogFailure(e);
+        }
+        catch (OperationCanceledException)
+        {
+            // The agent is stopping.
+        }
+        finally
+        {
+            _awaitsPublication = !isDone;
+            if (!isDone)
+            {
+                node.Wake();
+            }
+        }
+    }
+
+    private async Task<bool> FollowAsync(CancellationToken cancellationToken)
+    {
+        // Read the key again. The event may be late, and this node may have voted to replace that leader since.
+        if (await node.Store.GetLeaderAsync(cancellationToken) is not { } leader
+            || leader.Node == node.Self.Name || leader.Term == voter.VotedAgainst || node.Records.IsOutdated)
+        {
+            return false;
+        }
+
+        node.Standing.ThrowIfUnmanaged(node.Status);
+        await node.RepointAsync(node.UpstreamOf(leader.Node), cancellationToken);
+        return true;
+    }
+}

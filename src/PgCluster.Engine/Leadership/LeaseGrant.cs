@@ -1,0 +1,88 @@
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// This agent's grant of the standby lease. A revoked id is never returned by a renewal again, and a later agent process knows only an
+/// <see cref="Irrevocable"/> one. A revocation is therefore permanent, without anything being written to disk.
+/// </summary>
+internal sealed class LeaseGrant(TimeSpan leaderTtl, LeadershipNotes notes, TimeProvider time) : ILeaseGrantor
+{
+    private readonly Lock _sync = new();
+    private GrantRenewal? _latest;
+    private GrantRenewal? _revoked;
+    private long? _firstHeartbeat;
+
+    /// <summary>
+    /// An id that no process has revoked or will revoke. Renewals return it across a reload, because a leader that cannot write to etcd
+    /// cannot record a new id, and its server would be frozen.
+    /// </summary>
+    public string? Irrevocable { get; private set; }
+
+    /// <summary>The latest renewal; null before the first, and after a revocation.</summary>
+    public GrantRenewal? Latest => Volatile.Read(ref _latest);
+
+    /// <summary>
+    /// The revoked grant; null if there is none. It is reported only until the leader lease would have expired, so that a record from a
+    /// restored etcd cannot match it.
+    /// </summary>
+    public GrantRenewal? Revoked => Volatile.Read(ref _revoked) is { } grant && time.GetElapsedTime(grant.At) < leaderTtl ? grant : null;
+
+    public Task<string> RenewGrantAsync(string leader, TimeSpan length, CancellationToken cancellationToken)
+    {
+        lock (_sync)
+        {
+            if (Irrevocable is { } inherited)
+            {
+                return Task.FromResult(inherited);
+            }
+
+            // A promise to an earlier leader may have been longer.
+            var promised = _latest is null ? TimeSpan.Zero : _latest.Timing.Length - time.GetElapsedTime(_latest.At);
+            var id = _latest?.Id ?? Guid.CreateVersion7(time.GetUtcNow()).ToString("n");
+            _latest = new(id, leader, new(promised > length ? promised : length), time.GetTimestamp());
+            notes.Update(note => note with { Grant = id });
+            return Task.FromResult(id);
+        }
+    }
+
+    public Task<string?> GetRevokedGrantAsync(CancellationToken cancellationToken) => Task.FromResult(Revoked?.Id);
+
+    /// <summary>Called when this agent stops, or with the grant of the previous one.</summary>
+    public void MakeIrrevocable(string? inherited = null)
+    {
+        lock (_sync)
+        {
+            (Irrevocable, _latest) = (inherited ?? Irrevocable ?? _latest?.Id, null);
+            notes.Update(note => note with { Grant = Irrevocable });
+        }
+    }
+
+    /// <summary>A second heartbeat shows that the leader can write to etcd, and can therefore record a new grant.</summary>
+    public void OnHeartbeat(long revision)
+    {
+        lock (_sync)
+        {
+            Irrevocable = revision == 0 || revision == (_firstHeartbeat ??= revision) ? Irrevocable : null;
+        }
+    }
+
+    /// <summary>Revokes the grant, unless it has been renewed since <paramref name="last"/> or that renewal has not expired.</summary>
+    public bool TryRevoke(GrantRenewal last)
+    {
+        lock (_sync)
+        {
+            if (!ReferenceEquals(last, _latest) || time.GetElapsedTime(last.At) < last.Timing.Length)
+            {
+                return false;
+            }
+
+            notes.Update(note => note with { Grant = null });
+            (_revoked, _latest) = (last, null);
+            return true;
+        }
+    }
+}
+
+/// <param name="Id">The id of the grant.</param>
+/// <param name="Leader">The node that requested the renewal.</param>
+/// <param name="At">The timestamp of the request's arrival.</param>
+internal sealed record GrantRenewal(string Id, string Leader, StandbyLeaseTiming Timing, long At);

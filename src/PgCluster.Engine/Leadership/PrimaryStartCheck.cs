@@ -1,0 +1,102 @@
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// Gathers the facts for <see cref="PrimaryStartRule"/>, and reports an objection in the log, the history and the node's state.
+/// </summary>
+internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directory)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+
+    private string? _logged;
+
+    /// <summary>Compares the stopped server with the leader's record and the reports in etcd. Returns the objection, or null.</summary>
+    public async Task<string?> CompareWithStoreAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
+    {
+        // A restored etcd also has old reports, which would hide a primary that is running.
+        using var limit = new TimeLimit(node.Config.Health.ProbeTimeout, node.Time, cancellationToken);
+        var current = node.Records.IsOutdated ? await Task.WhenAll(node.Others.Select(name => AskAsync(name, limit.Token))) : [];
+        return Compare(server, last, current.OfType<NodeReport>().Concat(await node.Store.GetReportsAsync(cancellationToken)));
+    }
+
+    /// <summary>
+    /// Compares the stopped server with the other agents' responses. Returns the objection, or null. After a power cut the agents start one
+    /// after another. The wait for the first standby may be long, because synchronous commits cannot succeed without it anyway. The others
+    /// then get less time, so that a node that stays down does not keep the primary down.
+    /// </summary>
+    /// <param name="patience">How long the others get.</param>
+    public async Task<string?> CompareWithPeersAsync(
+        PostgresStatus server, LastLeader? last, TimeSpan patience, CancellationToken cancellationToken)
+    {
+        var commitsWait = await node.Store.GetSynchronousAsync(cancellationToken) is { Count: > 0 };
+        using var limit = new TimeLimit(commitsWait ? node.Config.Failover.FollowTimeout : patience, node.Time, cancellationToken);
+        var reports = await Task.WhenAll(node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(async n =>
+        {
+            var report = await AskAsync(n.Name, limit.Token);
+            if (CommitQuorum.IsStandby(report?.Postgres))
+            {
+                limit.Restart(patience);
+            }
+
+            return report;
+        }));
+        cancellationToken.ThrowIfCancellationRequested();
+        NodeReport[] answers = [.. reports.OfType<NodeReport>()];
+        var isOutdated = node.Records.IsOutdated || answers.Any(r => r.RecordsAreOutdated == true);
+        return Compare(server, last, answers, isOutdated ? PrimaryStartRule.Unheard(node.Self.Name, node.Config, answers) : null);
+    }
+
+    /// <summary>
+    /// Polls a node until its report includes all of its WAL. On cancellation, returns its latest report; null if it never responded.
+    /// </summary>
+    private async Task<NodeReport?> AskAsync(string name, CancellationToken cancellationToken)
+    {
+        NodeReport? report = null;
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                report = await node.Peers.Node(name).GetStatusAsync(cancellationToken);
+
+                // A standby that is down, starting or slow to respond reports only its last restartpoint.
+                if (report.Postgres is not { Role: NodeRole.Standby, Restoring: false } || CommitQuorum.IsStandby(report.Postgres))
+                {
+                    break;
+                }
+            }
+            catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+            {
+                // Its agent may be starting.
+            }
+
+            await Task.Delay(PollInterval, node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return report;
+    }
+
+    private string? Compare(PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others, string? doubt = null)
+    {
+        others = PrimaryStartRule.WithoutForks([.. others], last, node.Records.IsOutdated);
+        var lack = PrimaryStartRule.Objection(node.Self.Name, server, last, others, lsn => directory.WalReaches(server.Timeline, lsn));
+        if ((lack ?? doubt) is not { } objection)
+        {
+            return _logged = null;
+        }
+
+        var why = $"{node.Self.Name} cannot start as the primary because {objection}; "
+            + "it will rejoin as a standby when another node is elected; if none is, run Invoke-PgFailover -Force";
+        node.Rejoin.Fail(why);
+        if (Interlocked.Exchange(ref _logged, objection) != objection)
+        {
+            NodeLog.StartRefused(node.Logger, why);
+        }
+
+        node.History.AddOnce(
+            node.History.Describe(OperationKinds.Recover, why, node.History.Now) with { Outcome = OperationOutcome.NeedsOperator },
+            $"{server.Lsn}");
+        return objection;
+    }
+}

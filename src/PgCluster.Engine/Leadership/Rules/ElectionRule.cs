@@ -1,0 +1,245 @@
+using System.Globalization;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// Chooses the next leader among the standbys that have voted. A standby that has voted receives no more WAL from the last leader, so the
+/// proof of <see cref="CommitQuorum"/> holds even if that leader still runs. <see cref="NodePreference"/> ranks the candidates.
+/// </summary>
+internal static class ElectionRule
+{
+    // Replay continues during the votes, and two agents that count them at different moments must choose the same winner.
+    private const long ReplayBacklogUnit = 16 << 20;
+
+    // A low estimate, because fetching WAL must clearly be faster than waiting for the replay.
+    private const long FetchedBytesPerSecond = 4 << 20;
+
+    public static ElectionVerdict Decide(ElectionSituation situation)
+    {
+        var verdict = DecideByWal(situation);
+        var faults = situation.Nodes.FirstOrDefault(n => n.Name == verdict.Winner)?.ServingFaults;
+        return situation.Nodes.Select(n => n.ServingFaults).Where(fewer => fewer < faults).Distinct().Order()
+            .Select(fewer => ServingBetter(situation, verdict, fewer)).FirstOrDefault(better => better is not null) ?? verdict;
+    }
+
+    /// <summary>A standby with at most this many faults that has, or can fetch, every commit of the winner; null for none.</summary>
+    private static ElectionVerdict? ServingBetter(ElectionSituation situation, ElectionVerdict verdict, int? faults)
+    {
+        const string Why = "is not known to serve the applications as well as another standby";
+        situation = situation with
+        {
+            Nodes = [.. situation.Nodes.Select(n => n.ServingFaults <= faults ? n : n with { Barred = n.Barred ?? Why })],
+        };
+        var ready = Count(situation);
+        var other = ready.Vouched || (ready.Winner is not null && !PositionOf(verdict).IsAheadOf(PositionOf(ready)))
+            ? ready
+            : AfterFetchingWal(situation);
+        return other is not null && (other.Vouched || !verdict.Vouched) && !situation.IsOverdue ? other : null;
+
+        WalPosition PositionOf(ElectionVerdict one) =>
+            WalPosition.Of((one.Source ?? situation.Nodes.First(n => n.Name == one.Winner)).Vote!);
+    }
+
+    private static ElectionVerdict DecideByWal(ElectionSituation situation)
+    {
+        var verdict = Count(situation);
+        return verdict.Winner is not null
+            ? Sooner(situation, verdict) ?? verdict
+            : AfterFetchingWal(situation) ?? AfterResumingReplay(situation) ?? verdict;
+    }
+
+    /// <summary>A standby that can fetch the rest of the WAL and serve clients before the winner has replayed it; null for none.</summary>
+    private static ElectionVerdict? Sooner(ElectionSituation situation, ElectionVerdict verdict)
+    {
+        var slow = situation.Nodes.First(n => n.Name == verdict.Winner);
+        return slow.ReplayRank > 0 && AfterFetchingWal(situation) is { } other && (other.Vouched || !verdict.Vouched)
+            && situation.Nodes.First(n => n.Name == other.Winner) is var fast && fast.ReplayRank < slow.ReplayRank
+            && fast.Vote!.Lsn?.BytesBehind(WalPosition.Of(other.Source!.Vote!).Lsn) < slow.ReplaySeconds * FetchedBytesPerSecond
+            ? other
+            : null;
+    }
+
+    /// <summary>The winner if every standby first fetched the WAL of the most advanced one, which may itself be ineligible.</summary>
+    private static ElectionVerdict? AfterFetchingWal(ElectionSituation situation)
+    {
+        if (MostAdvanced(situation) is not { Vote: { } most } source)
+        {
+            return null;
+        }
+
+        var verdict = Count(WithStandbys(situation, vote => Lineage.CompareStandby(vote, most) == Ancestry.Diverged
+            ? vote
+            : vote with { Timeline = most.Timeline, Ancestors = most.Ancestors, Lsn = most.Lsn }));
+        return verdict.Winner is null
+            ? null
+            : verdict with { Source = source, Evidence = $"{verdict.Evidence} (after it fetches the remaining WAL from {source.Name})" };
+    }
+
+    /// <summary>A promotion resumes paused replay. This is the last resort, and only for a standby with every commit.</summary>
+    private static ElectionVerdict? AfterResumingReplay(ElectionSituation situation) =>
+        Count(WithStandbys(situation, vote => vote with { ReplayPaused = false })) is { Vouched: true } verdict
+            ? verdict with { Evidence = $"{verdict.Evidence}; the promotion resumes its paused replay" }
+            : null;
+
+    private static ElectionSituation WithStandbys(ElectionSituation situation, Func<PostgresStatus, PostgresStatus> change) =>
+        situation with { Nodes = [.. situation.Nodes.Select(n => CommitQuorum.IsStandby(n.Vote) ? n with { Vote = change(n.Vote!) } : n)] };
+
+    private static ElectionVerdict Count(ElectionSituation situation)
+    {
+        var quorum = new CommitQuorum(situation.Synchronous, situation.LastLeader, [.. situation.Nodes.Select(n => (n.Name, n.Vote))])
+        {
+            RecordsAreOutdated = situation.RecordsAreOutdated,
+        };
+        var judged = situation.Nodes.Select(n => (Node: n, Objections: Objections(n, situation, quorum).ToArray())).ToArray();
+        var ranked = judged.Where(j => j.Objections.Length == 0).Select(j => j.Node)
+            .OrderBy(
+                RankingKeyOf,
+                NodePreference.InPlaceOf(situation.Nodes.FirstOrDefault(n => n.Name == situation.LastLeader?.Node)?.FailureDomain))
+            .ToArray();
+        CandidateVerdict[] candidates =
+        [
+            .. ranked.Select((n, i) => new CandidateVerdict(n.Name, true, i + 1, [Describe(n)])),
+            .. judged.Where(j => j.Objections.Length > 0).OrderBy(j => j.Node.Name, StringComparer.Ordinal)
+                .Select(j => new CandidateVerdict(j.Node.Name, false, 0, j.Objections)),
+        ];
+        if (situation.LastLeader is not { } last)
+        {
+            return new(null, candidates, false, "the cluster has never had a leader; the first leader is the node that runs as a primary");
+        }
+
+        if (ranked.FirstOrDefault(n => last.MayBeReplacedBy(n.Name)) is not { } winner)
+        {
+            return new(null, candidates, false, last.MayStillRun
+                ? $"{last.Node} may still be running as the primary, because its software watchdog was not armed; "
+                    + "start its agent, or run Invoke-PgFailover -Force if its host or its data is lost"
+                : "no node is eligible for promotion");
+        }
+
+        return quorum.Judge(winner.Name).Risk is { } risk
+            ? new(winner.Name, candidates, false, $"{winner.Name} has received the most WAL, but the latest commits may be lost: {risk}")
+            : new(winner.Name, candidates, true, $"{winner.Name} has every commit that {last.Node} acknowledged");
+    }
+
+    private static IEnumerable<string> Objections(ElectionNode node, ElectionSituation situation, CommitQuorum quorum)
+    {
+        if (node.Barred is { } barred)
+        {
+            yield return barred;
+        }
+
+        if (node.Vote is not { } vote || !CommitQuorum.IsStandby(vote))
+        {
+            yield return node.Vote is { } server
+                ? $"is not a running standby ({server.Role}, {server.State}): {server.Evidence}"
+                : node.Silence;
+            yield break;
+        }
+
+        if (node.Healthy == false)
+        {
+            yield return "is unhealthy according to the health observers";
+        }
+
+        if (vote.ReplayPaused)
+        {
+            yield return "has WAL replay paused";
+        }
+
+        if (vote.ApplyDelayMs > 0)
+        {
+            yield return string.Create(CultureInfo.InvariantCulture, $"has recovery_min_apply_delay set to {vote.ApplyDelayMs} ms");
+        }
+
+        if (IsForeign(vote, situation))
+        {
+            yield return $"belongs to another cluster: its system identifier is {vote.SystemIdentifier}, "
+                + $"but the other nodes have {MajoritySystemIdentifier(situation)}";
+        }
+
+        var newest = MostAdvanced(situation)?.Vote!.Timeline;
+        if (vote.Timeline < newest)
+        {
+            yield return string.Create(CultureInfo.InvariantCulture, $"is on timeline {vote.Timeline}, but another standby is on {newest}");
+        }
+
+        if (situation.LastLeader is not null
+            && (NotSynchronous(node, situation) ?? Loss(node, situation, quorum.Judge(node.Name))) is { } why)
+        {
+            yield return why;
+        }
+    }
+
+    /// <summary>When synchronous_standby_names lists standbys, an operator does not expect another one to be promoted.</summary>
+    private static string? NotSynchronous(ElectionNode node, ElectionSituation situation)
+    {
+        string[] names = [.. situation.Nodes.Select(n => n.Name)];
+        var policies = situation.Synchronous?.InForce.Where(p => p.Count > 0).ToArray() ?? [];
+        return policies.Length == 0 || policies.Any(p => p.Primary == node.Name || p.Members(names).Contains(node.Name))
+            ? null
+            : $"is not one of the synchronous standbys of {policies[0].Primary} ({string.Join(", ", policies[0].Members(names))})";
+    }
+
+    /// <summary>The reason why promoting the node could lose more than the configuration allows; null when it could not.</summary>
+    private static string? Loss(ElectionNode node, ElectionSituation situation, QuorumProof proof)
+    {
+        if (proof.AcknowledgedAlone is { } primary && situation.Mode is SynchronousMode.Availability or SynchronousMode.Protection)
+        {
+            return $"may lack acknowledged commits: {proof.Risk}; "
+                + $"start {primary} again, or run Invoke-PgFailover -Force -AllowDataLoss";
+        }
+
+        if (proof.Doubts.Count > 0)
+        {
+            return $"may lack acknowledged commits: {proof.Risk}";
+        }
+
+        if (proof.IsComplete || situation.LastLeader is not { Lsn: { } written } last || node.Vote!.Timeline > last.Timeline)
+        {
+            return null;
+        }
+
+        // On an earlier timeline, the WAL after the last leader's promotion is not that leader's.
+        var fork = node.Vote.Timeline < last.Timeline ? situation.Synchronous?.InForce.Last().EndsAt : null;
+        if (fork is not null && fork.Timeline != node.Vote.Timeline)
+        {
+            return $"has missed several promotions, so it may lack more WAL of {last.Node} than failover.max_data_loss";
+        }
+
+        var shared = fork?.Lsn < node.Vote.Lsn ? fork.Lsn : node.Vote.Lsn;
+        return shared?.BytesBehind(written) is { } missing && missing > situation.MaxDataLoss
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"is {missing} bytes of WAL behind {last.Node}, more than failover.max_data_loss ({situation.MaxDataLoss})")
+            : null;
+    }
+
+    /// <summary>The standby with the most WAL of the cluster's history; null if there is none.</summary>
+    private static ElectionNode? MostAdvanced(ElectionSituation situation)
+    {
+        var lineage = new Lineage(situation.LastLeader, situation.RecordsAreOutdated);
+        return situation.Nodes.Where(n => CommitQuorum.IsStandby(n.Vote) && !IsForeign(n.Vote!, situation) && !lineage.IsAbandoned(n.Vote!))
+            .MaxBy(n => WalPosition.Of(n.Vote!), WalPosition.Order);
+    }
+
+    private static bool IsForeign(PostgresStatus vote, ElectionSituation situation) =>
+        vote.SystemIdentifier is { } own && own != MajoritySystemIdentifier(situation);
+
+    /// <summary>Running standbys count first, because a stopped server may have data that the cluster has replaced.</summary>
+    private static string? MajoritySystemIdentifier(ElectionSituation situation) =>
+        situation.Nodes.Select(n => n.Vote).Where(vote => vote?.SystemIdentifier is not null).GroupBy(vote => vote!.SystemIdentifier)
+            .MaxBy(votes => (votes.Count(CommitQuorum.IsStandby), votes.Count()))?.Key;
+
+    private static RankingKey RankingKeyOf(ElectionNode node) => new(node.Name, node.FailureDomain, node.Weight)
+    {
+        Timeline = node.Vote!.Timeline,
+        Received = node.Vote.Lsn ?? Lsn.Zero,
+        ReplayRank = node.ReplayRank,
+        LagBytes = (node.Vote.ReplayLsn?.BytesBehind(node.Vote.Lsn ?? Lsn.Zero) ?? 0) / ReplayBacklogUnit,
+    };
+
+    private static string Describe(ElectionNode node) => string.Create(
+        CultureInfo.InvariantCulture,
+        $"timeline {node.Vote!.Timeline}, received {node.Vote.Lsn?.ToString() ?? "unknown"}, weight {node.Weight}")
+        + (node.ReplayRank > 0 ? string.Create(CultureInfo.InvariantCulture, $", about {node.ReplaySeconds:0} s of WAL to replay") : "");
+}

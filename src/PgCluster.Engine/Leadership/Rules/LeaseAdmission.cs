@@ -1,0 +1,124 @@
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// The admission rule: whether a node may acquire the leader lease, and so accept writes. The lease requires its result.
+/// docs/contributing/leader-election.md shows the rule as a table.
+/// </summary>
+internal sealed class LeaseAdmission
+{
+    // The records that a new term replaces. Every key that the rule reads is added.
+    private readonly SortedSet<string> _keys = new(StringComparer.Ordinal)
+    {
+        StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.Operation, StoreKeys.Synchronous, StoreKeys.Cluster,
+    };
+
+    private readonly ClusterState _state;
+    private readonly AgentFacts _agent;
+
+    public LeaseAdmission(LeaseRequest request, AgentFacts agent)
+    {
+        (Request, _agent, _state) = (request, agent, request.State.Recording(_keys));
+        var obstacle = Refuse(Reason.PlanStale, ClusterIsOpen() ?? Mandate() ?? LeaseIsFree())
+            ?? Refuse(Reason.TargetNotEligible, DataIsCurrent() ?? CanBeFenced() ?? request.Findings?.CannotLead)
+            ?? Refuse(Reason.OldPrimaryStillRunning, LastLeaderHasStopped());
+        AwaitsFindings = obstacle is null && request.Findings is null
+            && (Claim is LeaseClaim.Election or LeaseClaim.Force || (Server.Role == NodeRole.Primary && Server.PostmasterPid == 0));
+        Refusal = obstacle ?? Refuse(Reason.DataLossNotAllowed, NoWalIsMissing());
+    }
+
+    public LeaseRequest Request { get; }
+
+    /// <summary>The first condition that fails; null if the node is admitted.</summary>
+    public PgClusterException? Refusal { get; }
+
+    /// <summary>True if only <see cref="LeaseRequest.Findings"/> are missing. Collecting them detaches standbys or raises alerts.</summary>
+    public bool AwaitsFindings { get; }
+
+    private string Node => Request.Node;
+
+    private LeaseClaim Claim => Request.Claim;
+
+    private PostgresStatus Server => Request.Server;
+
+    private Lineage Lineage => Lineage.Of(_state, _agent.RecordsAreOutdated);
+
+    /// <summary>The conditions of the transaction that writes the leader key: the facts of the decision are unchanged.</summary>
+    /// <exception cref="PgClusterException">The <see cref="Refusal"/>.</exception>
+    public IReadOnlyList<StoreCondition> GetConditions() => Refusal is not null ? throw Refusal :
+    [
+        .. _keys.Select(key => key == StoreKeys.Leader && Request.LeaderKeyHasExpired ? new StoreCondition.Absent(key) : _state.Unchanged(key))
+            .Append(Request.Operation?.HoldsLock).OfType<StoreCondition>(),
+    ];
+
+    private PgClusterException? Refuse(Reason reason, string? why) =>
+        why is null ? null : new(reason, $"{Node} cannot acquire the leader lease: {why}") { Target = Node };
+
+    private string? ClusterIsOpen() => _state.IsReleased ? "the cluster was released" : Lineage.LeaseObstacle;
+
+    private string? Mandate() => Claim switch
+    {
+        LeaseClaim.Resumption when Lineage.IsSuperseded(Node, Server, _state.Leader, _state.Operation) =>
+            "another node has become the leader",
+        LeaseClaim.Completion when _state.LastLeader?.Node != Node || _state.LastLeader.Flushed is not null =>
+            "its promotion is no longer pending",
+        LeaseClaim.Election when _state.IsSuspended => "the cluster is in maintenance mode",
+        LeaseClaim.Election when _state[StoreKeys.SuspendedNodes + Node] is not null => "it is out of service",
+        LeaseClaim.Transfer or LeaseClaim.Force => OperationNamesNode(_state.Operation),
+        _ => null,
+    };
+
+    private string? OperationNamesNode(OperationDecision? current) => current switch
+    {
+        _ when current is null || current.Id != Request.Operation?.Id =>
+            $"operation {Request.Operation?.Id} is no longer the cluster's current operation",
+        _ when current.State != DecisionState.Running || current.Target != Node =>
+            $"operation {current.Id} has state {current.State} and target {current.Target}",
+        _ => null,
+    };
+
+    private string? LeaseIsFree() => (Claim, _state.Leader) switch
+    {
+        (LeaseClaim.Transfer, var leader) =>
+            leader?.YieldsTo == Request.Operation?.Id ? null : "the leader has not stopped for this operation",
+        (LeaseClaim.Election, _) when _state.Heartbeat is { } latest && latest == _agent.ExpiredHeartbeat => null,
+        (_, { } leader) when leader.Node != Node => $"{leader.Node} still holds the leader lease",
+        _ => null,
+    };
+
+    private string? DataIsCurrent() => Lineage.Judge(Server) switch
+    {
+        Ancestry.Foreign => "its data directory belongs to another cluster",
+        Ancestry.Replaced => "it has data that the cluster has since replaced",
+        _ when Claim != LeaseClaim.Resumption && !CommitQuorum.IsStandby(Server) =>
+            $"it is not a running standby (role {Server.Role}, state {Server.State})",
+        _ => null,
+    };
+
+    private string? CanBeFenced() => _agent.IsSteppingDown ? "it is still stepping down" : _agent.WatchdogFault;
+
+    private string? LastLeaderHasStopped() => _state.LastLeader switch
+    {
+        null => null,
+        var last when Claim == LeaseClaim.Transfer || last.Node == Node => null,
+
+        // This server already accepts writes on a later timeline. Only its lease makes the last leader stop.
+        var last when Claim == LeaseClaim.Resumption && (Server.PostmasterPid != 0 || last.Left is not null) => null,
+        _ when (Request.Findings?.LastLeaderSighting ?? _agent.ReplacedPrimary) is { } sighting => sighting,
+        var last when _agent.IsPromised => $"it has promised {last.Node} not to replace it (leader.failsafe)",
+        var last when Claim != LeaseClaim.Resumption && last.MayStillRun && !IsWaived(Waiver.UnprovenStop) =>
+            $"{last.Node} may still be the primary, because its software watchdog was disarmed",
+        _ => null,
+    };
+
+    private string? NoWalIsMissing() => Claim switch
+    {
+        _ when AwaitsFindings => "its WAL has not been compared with that of the other nodes",
+        LeaseClaim.Transfer when _state.Leader!.Checkpoint is { } checkpoint && !(Server.ReplayLsn > checkpoint) =>
+            $"it has not replayed the shutdown checkpoint at {checkpoint}",
+        _ => IsWaived(Waiver.DataLoss) ? null : Request.Findings?.MissingWal,
+    };
+
+    private bool IsWaived(string waiver) => Claim == LeaseClaim.Force && _state.Operation!.Waives(waiver);
+}

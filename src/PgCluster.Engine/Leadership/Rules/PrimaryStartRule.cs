@@ -1,0 +1,57 @@
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// Decides whether a data directory may start as the primary without an election. A snapshot restore or a lost write cache can revert a
+/// disk, and a restore can revert etcd. The WAL is therefore compared with both the record in etcd and the other nodes.
+/// </summary>
+internal static class PrimaryStartRule
+{
+    /// <summary>The reason why the server must not run as the primary; null when nothing shows that it lacks WAL.</summary>
+    /// <param name="server">The local server. When it is down, its position is that of its latest checkpoint.</param>
+    /// <param name="last">The record of the last leader; null when there is none.</param>
+    /// <param name="others">The available reports of the other nodes.</param>
+    /// <param name="walReaches">Whether the server's WAL on disk reaches a position.</param>
+    public static string? Objection(
+        string self, PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others, Func<Lsn, bool> walReaches)
+    {
+        if (Recorded(self, last) is { } recorded && Lacks(recorded))
+        {
+            return $"its WAL ends before {recorded}, which it had already flushed (the data directory was reverted to an older state)";
+        }
+
+        // The WAL of a replaced leader was abandoned, even if its timeline has the same number.
+        var ahead = others.FirstOrDefault(other => other.Name != self && other.Postgres.SystemIdentifier == server.SystemIdentifier
+            && other.Postgres is { Restoring: false, Lsn: not null } && other.Postgres.Timeline > (last?.ReplacedTimeline ?? 0)
+            && Lacks(WalPosition.Of(other.Postgres)));
+        return ahead is null ? null : $"{ahead.Name} has newer WAL, up to {WalPosition.Of(ahead.Postgres)}";
+
+        bool Lacks(WalPosition position) =>
+            position.IsAheadOf(WalPosition.Of(server)) && (position.Timeline > server.Timeline || !walReaches(position.Lsn));
+    }
+
+    /// <summary>The reports that can show newer WAL. Where histories have forked, the recorded leader's history counts.</summary>
+    public static IEnumerable<NodeReport> WithoutForks(IReadOnlyList<NodeReport> reports, LastLeader? last, bool recordsAreOutdated)
+    {
+        var lineage = new Lineage(last, recordsAreOutdated || reports.Any(r => r.RecordsAreOutdated == true));
+        return reports.Where(r => r.Name == last?.Node || !lineage.HasForked(r.Postgres));
+    }
+
+    /// <summary>
+    /// After etcd was reverted, any node may have been the leader since. Objects when a node has not reported its position.
+    /// </summary>
+    public static string? Unheard(string self, ClusterConfig config, IReadOnlyList<NodeReport> answers)
+    {
+        var reported = answers.Where(a => a.Postgres.Role != NodeRole.Standby || CommitQuorum.IsStandby(a.Postgres)).Select(a => a.Name);
+        var missing = string.Join(", ", config.Nodes.Select(n => n.Name).Except([self, .. reported]));
+        return missing.Length == 0 ? null : $"etcd was reverted to an older state, and {missing} may have newer WAL";
+    }
+
+    /// <summary>True when a running primary has less WAL than it had flushed. A restore onto a new timeline does not count.</summary>
+    public static bool HasGoneBack(string self, PostgresStatus running, LastLeader? last) =>
+        Recorded(self, last)?.IsAheadOf(WalPosition.Of(running)) == true;
+
+    private static WalPosition? Recorded(string self, LastLeader? last) =>
+        last is { Flushed: { } flushed } && last.Node == self ? new(last.Timeline, flushed) : null;
+}

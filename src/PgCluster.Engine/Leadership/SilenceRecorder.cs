@@ -1,0 +1,118 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// Measures how long this leader reaches no standby, and writes the silences to etcd for <see cref="FailoverTimeRule"/>. A silence that
+/// lasts for leader.ttl is an outage: no standby lease could have avoided the failover, so it is not recorded.
+/// </summary>
+internal sealed partial class SilenceRecorder(NodeContext node, ILogger logger)
+{
+    // Rounding up limits the size of the record.
+    private const double StepsPerSecond = 4;
+
+    private readonly StandbyLeaseTiming _configured = new(node.Config.Leader.StandbyLease);
+    private readonly Lock _sync = new();
+    private Contact? _latest;
+
+    // The longest silence that is not in etcd yet, and the term that it may have ended.
+    private (TimeSpan Length, string? Term)? _unrecorded;
+
+    /// <summary>True if a renewal has failed to arrive, so that a silence may have begun.</summary>
+    public bool IsOverdue => _latest is { } latest && node.Time.GetElapsedTime(latest.SentAt) > _configured.RenewalInterval * 2;
+
+    /// <summary>Notes that a standby's host has responded to a request.</summary>
+    /// <param name="term">The term that the standbys may end if <paramref name="timing"/> expires; null without a standby lease.</param>
+    public void Heard(long sentAt, string? term, StandbyLeaseTiming timing)
+    {
+        lock (_sync)
+        {
+            if (!(_latest?.SentAt > sentAt))
+            {
+                EndSilence();
+                _latest = new(sentAt, term, timing);
+            }
+        }
+    }
+
+    /// <summary>Writes a silence that has ended. Never throws.</summary>
+    /// <param name="isRenewing">False if this node sends no renewals. A response of etcd then ends the silence.</param>
+    /// <param name="hasLease">True while the standbys can still revoke the lease, so that a false alarm cannot be ruled out yet.</param>
+    public async Task RecordAsync(bool isRenewing, bool hasLease, CancellationToken cancellationToken)
+    {
+        Contact? open;
+        lock (_sync)
+        {
+            _latest = isRenewing || (_latest is { } latest && ExposedTerm(latest) is not null) ? _latest : null;
+            open = isRenewing ? null : _latest;
+            if ((_unrecorded is null && open is null) || (hasLease && _unrecorded?.Term is not null))
+            {
+                return;
+            }
+        }
+
+        try
+        {
+            var state = await node.ReadStateAsync(cancellationToken);
+            lock (_sync)
+            {
+                if (open is not null && open == _latest)
+                {
+                    EndSilence();
+                }
+            }
+
+            if (_unrecorded is { } silence && !(hasLease && silence.Term is not null)
+                && await TryWriteAsync(state, silence.Length, silence.Term, cancellationToken))
+            {
+                lock (_sync)
+                {
+                    _unrecorded = _unrecorded == silence ? null : _unrecorded;
+                }
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // The rounds report an unavailable etcd, and the next call tries again.
+        }
+    }
+
+    private string? ExposedTerm(Contact contact) => node.Time.GetElapsedTime(contact.SentAt) > contact.Timing.Length ? contact.Term : null;
+
+    private void EndSilence()
+    {
+        if (_latest is { } latest && node.Time.GetElapsedTime(latest.SentAt) is var length
+            && length > _configured.LateAfter && length < node.Config.Leader.Ttl)
+        {
+            _unrecorded = (_unrecorded?.Length > length ? _unrecorded.Value.Length : length, ExposedTerm(latest) ?? _unrecorded?.Term);
+        }
+
+        _latest = null;
+    }
+
+    private async Task<bool> TryWriteAsync(ClusterState state, TimeSpan length, string? term, CancellationToken cancellationToken)
+    {
+        var silence = new ObservedSilence(
+            node.Self.Name, node.Time.GetUtcNow(), Math.Ceiling(length.TotalSeconds * StepsPerSecond) / StepsPerSecond,
+            IsFalseAlarm: term is not null && state.Leader?.Term != term);
+        if (state.Silences.Add(silence) is not { } record)
+        {
+            return true;
+        }
+
+        var commit = await node.Store.CommitAsync(
+            [state.Unchanged(StoreKeys.Silences)], [new StoreOperation.Put(StoreKeys.Silences, record.ToJson())], cancellationToken);
+        if (commit.Succeeded)
+        {
+            LogSilence(silence.Node, silence.Seconds, silence.IsFalseAlarm ? "was replaced needlessly" : "remained the leader");
+        }
+
+        return commit.Succeeded;
+    }
+
+    [LoggerMessage(2116, LogLevel.Warning, "{Node} reached no standby for {Seconds} s, and {Outcome}")]
+    private partial void LogSilence(string node, double seconds, string outcome);
+
+    private sealed record Contact(long SentAt, string? Term, StandbyLeaseTiming Timing);
+}

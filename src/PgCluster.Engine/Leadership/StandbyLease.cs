@@ -1,0 +1,390 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Leadership;
+
+/// <summary>
+/// The leader's side of leader.standby_lease. From the moment a <see cref="StandbyLeaseRecord"/> may be in etcd until it is certainly
+/// withdrawn or its term is over, the software watchdog freezes the server unless the recorded grants are renewed in time. A leader whose
+/// renewals are late withdraws the lease, and depends only on leader.ttl for a while. <see cref="FailoverTimeRule"/> decides
+/// the length, which changes only while the lease is withdrawn.
+/// </summary>
+internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, ISoftwareWatchdog guard, ILogger logger)
+{
+    private static readonly IReadOnlyDictionary<string, string> NoGrants = new Dictionary<string, string>();
+
+    private readonly StandbyLeaseTiming _configured = new(node.Config.Leader.StandbyLease);
+    private readonly SilenceRecorder _silences = new(node, logger);
+    private readonly Lock _sync = new();
+    private readonly Dictionary<string, Task> _requests = [];
+
+    // The latest grant of each node, and when its latest successful renewal was sent.
+    private readonly Dictionary<string, (string Grant, long SentAt)> _renewals = [];
+
+    // The record that the standbys may act on, and the time from which its current lease counts.
+    private StandbyLeaseRecord? _binding;
+    private StandbyLeaseTiming _timing = new(node.Config.Leader.StandbyLease);
+    private FailoverTime? _wanted;
+    private long _renewedAt;
+    private Phase _phase;
+    private bool _wasFrozen;
+    private long? _lateAt;
+    private long _handoffAt = long.MinValue;
+    private volatile bool _isRetired;
+
+    /// <summary>What etcd has of this term's standby lease.</summary>
+    private enum Phase
+    {
+        /// <summary>No grants. The server depends only on leader.ttl.</summary>
+        Withdrawn = 0,
+
+        /// <summary>The binding record, which etcd has confirmed.</summary>
+        Recorded,
+
+        /// <summary>Unknown: a write is unconfirmed, or etcd has reverted. Unless it is confirmed, the lease is withdrawn next.</summary>
+        InDoubt,
+    }
+
+    private bool AwaitsHandoff => _handoffAt != long.MinValue && node.Time.GetElapsedTime(_handoffAt) < node.Config.Leader.Ttl;
+
+    // The standbys use the lease only for a failover that loses no commit.
+    private bool IsSynchronous => leader.LastServing is { Policy.Count: > 0, Server.DurabilityGaps: null or [] };
+
+    // The renewals continue while the rule wants no lease, because they measure the silences.
+    private bool IsPossible => !_isRetired && !AwaitsHandoff && node.Lease is { IsHeld: true, Enforced: true, HasYielded: false }
+        && IsSynchronous && guard.CanFreeze;
+
+    private bool IsWanted => IsPossible && _wanted is { UsesStandbyLease: true } wanted && wanted.Length == _timing.Length;
+
+    /// <summary>Runs until cancelled. It then withdraws the lease, so that the server is not frozen while no agent runs.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        await MaintainAsync(() => _configured.Length > TimeSpan.Zero, cancellationToken);
+        Retire();
+        using var limit = new CancellationTokenSource(_configured.Length, node.Time);
+        await MaintainAsync(() => _binding is not null, limit.Token);
+    }
+
+    /// <summary>Takes over the lease of a continued term. The server is frozen until the grants are renewed.</summary>
+    public void Continue(LeadershipNote note)
+    {
+        lock (_sync)
+        {
+            if (note.StandbyLease is { } record && record.Term == node.Lease.Term)
+            {
+                (_binding, _timing, _phase) = (record, new(note.StandbyLeaseLength), Phase.InDoubt);
+                _renewedAt = node.Time.GetTimestamp() - (long)(_timing.Length.TotalSeconds * node.Time.TimestampFrequency);
+            }
+        }
+    }
+
+    /// <summary>Withdraws the lease soon, and permanently.</summary>
+    public void Retire() => _isRetired = true;
+
+    /// <summary>
+    /// Requests a withdrawal, and returns true once etcd has confirmed it. No process renews the lease during a handoff, so the server
+    /// would otherwise stay frozen until the successor reaches etcd. The request expires after leader.ttl, in case the handoff fails.
+    /// </summary>
+    public bool TryWithdrawForHandoff()
+    {
+        lock (_sync)
+        {
+            _handoffAt = node.Time.GetTimestamp();
+            return _binding is null;
+        }
+    }
+
+    /// <summary>Takes the state that a round has read. A restore of etcd can bring back a record that was withdrawn.</summary>
+    public void Observe(ClusterState state)
+    {
+        string[] available =
+        [
+            .. node.Others.Where(name => node.IsHealthy(name) != false
+                && leader.LastServing?.Server.Standbys.Any(standby => standby.Name == name && standby.State == "streaming") == true),
+        ];
+        lock (_sync)
+        {
+            if (state.StandbyLease is { } recorded && recorded.Term == node.Lease.Term && !(_binding is { } own && Agree(own, recorded.Grants)))
+            {
+                _phase = Phase.InDoubt;
+            }
+
+            _wanted = FailoverTimeRule.Decide(node.Config, node.Self.Name, available, state.Silences, node.Time.GetUtcNow());
+            node.FailoverTime = !_wanted.UsesStandbyLease || (_binding is not null && IsWanted)
+                ? _wanted
+                : FailoverTimeRule.WithoutLease(node.Config, FailoverTime.LeaderTtl, WhyUnused());
+        }
+    }
+
+    private string WhyUnused() => this switch
+    {
+        { IsSynchronous: false } => "commits do not wait for a standby",
+        _ when !guard.CanFreeze => "the software watchdog cannot freeze the server",
+        { _lateAt: not null } => "a renewal of the standby lease was late within the last minute",
+        _ => "the standbys have not granted the standby lease yet",
+    };
+
+    private static bool Agree(StandbyLeaseRecord record, IReadOnlyDictionary<string, string> grants) =>
+        record.Grants.Count == grants.Count && !grants.Except(record.Grants).Any();
+
+    private async Task MaintainAsync(Func<bool> continues, CancellationToken cancellationToken)
+    {
+        var (changing, recording) = (Task.CompletedTask, Task.CompletedTask);
+        while (continues() && !cancellationToken.IsCancellationRequested)
+        {
+            ForgetEndedTerm();
+            ReportFreeze();
+            var isRenewing = IsPossible || _phase != Phase.Withdrawn;
+            if (isRenewing)
+            {
+                AdoptLength();
+                Renew(cancellationToken);
+                changing = changing.IsCompleted ? ChangeAsync(cancellationToken) : changing;
+            }
+
+            recording = recording.IsCompleted ? _silences.RecordAsync(isRenewing, _binding is not null, cancellationToken) : recording;
+
+            // Do not wait out the interval after the last withdrawal, because a handoff waits for it.
+            var interval = Task.Delay(_configured.RenewalInterval, node.Time, cancellationToken);
+            await Task.WhenAny(interval, changing);
+            await (continues() ? interval : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await Task.WhenAll(changing, recording);
+    }
+
+    /// <summary>A standby's promise lasts only for the length that was requested, so earlier renewals do not count.</summary>
+    private void AdoptLength()
+    {
+        lock (_sync)
+        {
+            if (_binding is null && _wanted is { UsesStandbyLease: true } wanted && wanted.Length != _timing.Length)
+            {
+                _timing = new(wanted.Length);
+                _renewals.Clear();
+            }
+        }
+    }
+
+    private void ForgetEndedTerm()
+    {
+        lock (_sync)
+        {
+            // The term is also null while this node acquires the lease again, which may fail. The watchdog stays armed meanwhile.
+            var term = node.Lease.Term;
+            var hasEnded = (term is null && !guard.IsArmed) || node.Lease.HasYielded;
+            if (_binding is not null && (hasEnded || (term ?? _binding.Term) != _binding.Term))
+            {
+                Unbind();
+            }
+
+            if (hasEnded)
+            {
+                _renewals.Clear();
+                (_lateAt, _phase) = (null, Phase.Withdrawn);
+            }
+        }
+    }
+
+    private void ReportFreeze()
+    {
+        lock (_sync)
+        {
+            var isFrozen = _binding is not null && node.Time.GetElapsedTime(_renewedAt) > _timing.FreezeAfter;
+            if (isFrozen && !_wasFrozen)
+            {
+                LogFrozen(node.Self.Name);
+            }
+
+            _wasFrozen = isFrozen;
+        }
+    }
+
+    private void Unbind()
+    {
+        (_binding, _phase) = (null, _phase == Phase.Recorded ? Phase.Withdrawn : _phase);
+        guard.FreezeAfter(null);
+        node.Notes.Update(note => note with { StandbyLease = null });
+    }
+
+    private void Renew(CancellationToken cancellationToken)
+    {
+        foreach (var name in node.Others.Where(name => _requests.GetValueOrDefault(name)?.IsCompleted != false))
+        {
+            _requests[name] = RenewAsync(name, cancellationToken);
+        }
+    }
+
+    private async Task RenewAsync(string name, CancellationToken cancellationToken)
+    {
+        var (sentAt, timing) = (node.Time.GetTimestamp(), _timing);
+        using var limit = new TimeLimit(timing.LateAfter, node.Time, cancellationToken);
+        try
+        {
+            var grant = await node.Peers.Grantor(name).RenewGrantAsync(node.Self.Name, timing.Length, limit.Token);
+            lock (_sync)
+            {
+                _silences.Heard(sentAt, _binding?.Term, _timing);
+                if (timing == _timing)
+                {
+                    _lateAt = IsLate ? node.Time.GetTimestamp() : _lateAt;
+                    _renewals[name] = (grant, sentAt);
+                    Extend();
+                }
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // An agent that is restarting is no silence of the network. The health observers report a node that does not respond.
+            if (!limit.Token.IsCancellationRequested && _silences.IsOverdue
+                && await node.HostAnswersAsync(name, _configured.RenewalInterval, CancellationToken.None))
+            {
+                _silences.Heard(sentAt, null, timing);
+            }
+        }
+    }
+
+    /// <summary>True if the recorded lease is late. While there is none, true if no standby has renewed its grant in time.</summary>
+    private bool IsLate => (_binding is not null || _renewals.Count > 0)
+        && node.Time.GetElapsedTime(_binding is not null ? _renewedAt : _renewals.Values.Max(r => r.SentAt)) > _timing.LateAfter;
+
+    private void Extend()
+    {
+        if (_binding is { } record)
+        {
+            _renewedAt = Math.Max(_renewedAt, RenewedAt(record));
+            guard.FreezeAfter(_timing.FreezeAfter - node.Time.GetElapsedTime(_renewedAt));
+        }
+    }
+
+    /// <summary>The latest time since which enough of the recorded grants have been renewed.</summary>
+    private long RenewedAt(StandbyLeaseRecord record) => _renewals.Where(r => record.Grants.GetValueOrDefault(r.Key) == r.Value.Grant)
+        .Select(r => r.Value.SentAt).Append(long.MinValue).OrderDescending().Take(record.RenewalsNeeded).Last();
+
+    private Dictionary<string, string> GrantsRenewedWithin(TimeSpan age) =>
+        _renewals.Where(r => node.Time.GetElapsedTime(r.Value.SentAt) <= age).ToDictionary(r => r.Key, r => r.Value.Grant);
+
+    private async Task ChangeAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (await WhyWithdrawAsync(cancellationToken) is { } why)
+            {
+                await WithdrawAsync(why, cancellationToken);
+            }
+            else if (_binding is null && IsWanted)
+            {
+                await RecordAsync(cancellationToken);
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // The rounds report an unavailable etcd. A record that may have been written stays binding.
+        }
+    }
+
+    private async Task<string?> WhyWithdrawAsync(CancellationToken cancellationToken)
+    {
+        StandbyLeaseRecord record;
+        lock (_sync)
+        {
+            if (_binding is null || !IsLate)
+            {
+                return _phase switch
+                {
+                    Phase.InDoubt => "its record in etcd is uncertain",
+                    Phase.Withdrawn => null,
+                    _ when !IsPossible => "the agent is stopping, automatic failover is off, or commits do not wait for a standby",
+                    _ when !IsWanted => _wanted!.Why,
+                    _ when _lateAt is not null => "a renewal was late",
+                    _ => Agree(_binding!, GrantsRenewedWithin(_timing.Patience)) ? null : "the standbys have changed",
+                };
+            }
+
+            (record, _lateAt) = (_binding, node.Time.GetTimestamp());
+        }
+
+        // An isolated leader waits, so that the standbys can replace it while they have every commit.
+        var answers = await Task.WhenAll(
+            record.Grants.Keys.Select(name => node.HostAnswersAsync(name, _timing.RenewalInterval, cancellationToken)));
+        return answers.Count(answered => answered) >= record.RenewalsNeeded ? "a renewal was late"
+            : node.Time.GetElapsedTime(_renewedAt) > _timing.IsolatedUntil ? "the standbys are unreachable"
+            : null;
+    }
+
+    private async Task WithdrawAsync(string why, CancellationToken cancellationToken)
+    {
+        if (await WriteAsync(() => NoGrants, cancellationToken))
+        {
+            lock (_sync)
+            {
+                Unbind();
+                _phase = Phase.Withdrawn;
+            }
+
+            LogWithdrawn(node.Self.Name, why);
+        }
+    }
+
+    private async Task RecordAsync(CancellationToken cancellationToken)
+    {
+        lock (_sync)
+        {
+            _lateAt = _lateAt is { } at && node.Time.GetElapsedTime(at) < StandbyLeaseTiming.Probation ? at : null;
+            if (_lateAt is not null || GrantsRenewedWithin(_timing.LateAfter).Count == 0)
+            {
+                return;
+            }
+        }
+
+        var term = node.Lease.Term;
+        var isWritten = await WriteAsync(Bind, cancellationToken);
+        lock (_sync)
+        {
+            if (isWritten && _binding is { } record)
+            {
+                _phase = Phase.Recorded;
+                LogRecorded(node.Self.Name, _timing.Length.TotalSeconds, record.Grants.Count);
+            }
+        }
+
+        IReadOnlyDictionary<string, string>? Bind()
+        {
+            lock (_sync)
+            {
+                var grants = GrantsRenewedWithin(_timing.LateAfter);
+                if (grants.Count == 0 || term is null || term != node.Lease.Term || !IsWanted)
+                {
+                    return null;
+                }
+
+                (_binding, _renewedAt, _phase) = (new(term, grants), long.MinValue, Phase.InDoubt);
+                node.Notes.Update(note => note with { StandbyLease = _binding, StandbyLeaseLength = _timing.Length });
+                Extend();
+                return grants;
+            }
+        }
+    }
+
+    /// <summary>Each write requires the key to be unchanged, so that one that timed out cannot take effect after a later one.</summary>
+    /// <param name="grants">Called immediately before the write. Returns null to write nothing.</param>
+    private async Task<bool> WriteAsync(Func<IReadOnlyDictionary<string, string>?> grants, CancellationToken cancellationToken)
+    {
+        var (term, holding) = (node.Lease.Term, node.Lease.Holding);
+        var entry = await node.Store.GetAsync(StoreKeys.StandbyLease, cancellationToken);
+        return term is not null && holding is not null && grants() is { } value
+            && (await node.Store.CommitAsync(
+                [holding, StoreCondition.Unchanged(StoreKeys.StandbyLease, entry)],
+                [new StoreOperation.Put(StoreKeys.StandbyLease, new StandbyLeaseRecord(term, value).ToJson())],
+                cancellationToken)).Succeeded;
+    }
+
+    [LoggerMessage(2105, LogLevel.Information, "{Node} holds the standby lease of {Seconds} s; standbys that grant it: {Standbys}")]
+    private partial void LogRecorded(string node, double seconds, int standbys);
+
+    [LoggerMessage(2106, LogLevel.Information, "{Node} withdrew the standby lease: {Why}")]
+    private partial void LogWithdrawn(string node, string why);
+
+    [LoggerMessage(2115, LogLevel.Warning, "PostgreSQL on {Node} is frozen until the standby lease is renewed, or withdrawn in etcd")]
+    private partial void LogFrozen(string node);
+}

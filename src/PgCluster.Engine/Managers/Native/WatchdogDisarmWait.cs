@@ -1,0 +1,68 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.Managers.Native;
+
+/// <summary>
+/// Waits until the leader of a cluster in maintenance mode has disarmed its watchdog. Until then, stopping the leader's agent would also
+/// kill PostgreSQL.
+/// </summary>
+internal static class WatchdogDisarmWait
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    // If the leader's agent is dead, its lease expires. If it is alive, it runs a round every second.
+    private static readonly TimeSpan ExtraWait = TimeSpan.FromSeconds(10);
+
+    /// <summary>Returns when the leader's watchdog is disarmed, or there is no leader.</summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.StepTimeout"/>: the leader did not confirm in time; maintenance mode stays on. <see cref="Reason.PlanStale"/>:
+    /// maintenance mode was ended during the wait.
+    /// </exception>
+    public static async Task WaitUntilDisarmedAsync(
+        IClusterStore store, ClusterConfig config, ClusterSuspension suspension, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var timeout = config.Leader.Ttl + ExtraWait;
+        var began = time.GetTimestamp();
+        var recordedAt = 0L;
+        while (await store.GetLeaderAsync(cancellationToken) is { } leader)
+        {
+            var entry = await store.GetAsync(StoreKeys.LastLeader, cancellationToken);
+            var isOff = LastLeader.FromJson(entry?.Value) is { Unguarded: true } last && last.Term == leader.Term;
+
+            // The leader disarms its watchdog only after it has recorded that, so its next write is the proof.
+            if (isOff && recordedAt != 0 && entry!.ModRevision > recordedAt)
+            {
+                return;
+            }
+
+            recordedAt = !isOff ? 0 : recordedAt == 0 ? entry!.ModRevision : recordedAt;
+            if (await store.GetAsync(StoreKeys.Suspended, cancellationToken) is null)
+            {
+                if (time.GetUtcNow() >= suspension.Until)
+                {
+                    return;
+                }
+
+                throw new PgClusterException(
+                    Reason.PlanStale,
+                    $"maintenance mode of {suspension.Cluster} was ended immediately, by an operator or by an agent whose clock is "
+                    + $"ahead of this "
+                    + "machine's; run Test-PgCluster to compare the clocks") { Target = suspension.Cluster };
+            }
+
+            if (time.GetElapsedTime(began) > timeout)
+            {
+                throw new PgClusterException(
+                    Reason.StepTimeout,
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{suspension.Cluster} is in maintenance mode, but the leader {leader.Node} did not disarm its software "
+                        + $"watchdog within "
+                        + $"{timeout.TotalSeconds:0.###} s; do not stop its agent yet, "
+                        + $"or the watchdog will kill PostgreSQL")) { Target = leader.Node };
+            }
+
+            await Task.Delay(PollInterval, time, cancellationToken);
+        }
+    }
+}

@@ -1,0 +1,292 @@
+using System.Globalization;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Managers.Pacemaker;
+
+/// <summary>
+/// The failover where Pacemaker moves the primary: it is asked, and waited for. Whatever becomes of it, the constraint goes.
+/// </summary>
+internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest request, PacemakerAgents agents)
+    : FailoverOperation(cluster, request)
+{
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(200);
+
+    private bool _asked;
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (await base.PlanAsync(cancellationToken) is { Steps.Count: > 0, To: { } target })
+        {
+            var rehearsed = await SimulateAsync(target, cancellationToken);
+            Plan = Plan with
+            {
+                Checks = [.. Plan.Checks, rehearsed],
+                Steps = rehearsed.Status == CheckStatus.Failed ? [] : Plan.Steps,
+                Forecast = rehearsed.Status == CheckStatus.Passed ? $"Pacemaker would run these actions: {rehearsed.Evidence}" : null,
+            };
+        }
+
+        return Plan;
+    }
+
+    protected override void AddSteps(ClusterView view, string target)
+    {
+        var (from, isPgcm) = (view.Primary!.Name, view.Primary.IsPgcm);
+
+        // Where Pacemaker runs nothing there is nobody to wait for; nor is there where nobody removes the lock file.
+        string[] standbys = [.. view.Nodes
+            .Where(n => n.Name != target && n.Answers && (n.Name != from || !isPgcm)
+                && view.Pacemaker?.Of(n.Name) is { IsOnline: true, InStandby: false })
+            .Select(n => n.Name)];
+
+        LockStep();
+
+        // The step observes every node and may have to repeat that. A host that is down uses up the timeout each time.
+        RecheckStep(RecheckNodesAsync, extraTime: Options.HealthCheckTimeout * 2);
+        WaitStep();
+        if (!isPgcm)
+        {
+            CheckpointStep(from);
+        }
+
+        PauseStep();
+        Step(StepNames.Move, $"ask Pacemaker to move the primary from {from} to {target}", [target], Options.MigrateTimeout,
+            Guarded(MoveAsync), undo: ("remove the constraint (always done at the end), and wait for a primary", UndoMoveAsync),
+            atEnd: ClearAsync);
+        Step(StepNames.Promote, $"wait until {target} accepts writes, and publish its address", [target], Options.MigrateTimeout,
+            Guarded(PromoteAsync), pointOfNoReturn: true);
+        ResumeSteps();
+        Step("clear", "remove the constraint that moved the primary", [target], Options.MigrateTimeout, ClearAsync);
+        Step("settle",
+            $"{(isPgcm ? "wait until the other standbys" : $"start {from} as a standby if that is safe, and wait until all standbys")} "
+                + $"stream "
+                + $"from {target}",
+            standbys, Options.FollowTimeout, ct => SettleAsync(standbys, ct));
+    }
+
+    /// <summary>What Pacemaker itself says that it would do.</summary>
+    private async Task<PreflightCheck> SimulateAsync(string target, CancellationToken cancellationToken)
+    {
+        const string Name = PreflightCheck.PacemakerWouldDo;
+        using var budget = new TimeLimit(Config.Pacemaker.QueryTimeout * 3, Time, cancellationToken);
+        try
+        {
+            var actions = await agents.AnyAsync(target, agent => agent.SimulateMoveAsync(target, budget.Token));
+            return actions.Count > 0
+                ? new PreflightCheck(Name, CheckStatus.Passed, string.Join("; ", actions))
+                : new PreflightCheck(
+                    Name, CheckStatus.Failed, $"Pacemaker would take no action on a request to move the primary to {target}",
+                    "run crm_simulate --live-check -s to see why", Reason.TargetNotEligible);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return new PreflightCheck(
+                Name, CheckStatus.Warning, $"could not simulate the move in Pacemaker: {e.Message}",
+                "check that crm_simulate is installed on the nodes");
+        }
+    }
+
+    private async Task<string> RecheckNodesAsync(CancellationToken cancellationToken)
+    {
+        PacemakerReport? seen = null;
+        try
+        {
+            while (true)
+            {
+                var nodes = await Observer.ObserveNodesAsync(cancellationToken);
+                var target = Of(nodes, Target.Name);
+                RefuseChanged(Of(nodes, Plan.From!), target);
+
+                // Where the target's agent does not say what Pacemaker has, any other does: nobody else is asked for the move either.
+                seen = target.IsPgcm ? nodes.Select(n => n.Pacemaker).FirstOrDefault(p => p is { Error: null }) : target.Pacemaker;
+                if (seen is { Error: null } && seen.Primary == Plan.From && seen.Synchronous == Target.Name)
+                {
+                    return string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"revision {Plan.Revision}, {Target.Name} is the synchronous standby and has replayed "
+                            + $"{target.Postgres?.ReplayLsn?.ToString() ?? "to an unknown position"}");
+                }
+
+                if (seen is not { Error: null, Synchronous: null } || seen.Primary != Plan.From)
+                {
+                    throw Stale(seen, null);
+                }
+
+                // Its resource agent names nobody while it takes note of a standby that has come or gone.
+                await Task.Delay(BetweenLooks, Time, cancellationToken);
+            }
+        }
+        catch (OperationCanceledException e) when (seen is not null)
+        {
+            throw Stale(seen, e);
+        }
+    }
+
+    private static void RefuseChanged(NodeObservation primary, NodeObservation target)
+    {
+        if (new[] { primary, target }.FirstOrDefault(n => !n.Answers) is { } silent)
+        {
+            throw new PgClusterException(
+                Reason.AgentUnreachable, $"the agent of {silent.Name} does not respond: {silent.Node.Evidence}") { Target = silent.Name };
+        }
+
+        if (!primary.IsRunningPrimary)
+        {
+            throw new PgClusterException(
+                Reason.PlanStale, $"{primary.Name} is now {primary.Node.Role} and {primary.Node.State}") { Target = primary.Name };
+        }
+    }
+
+    private PgClusterException Stale(PacemakerReport? seen, Exception? inner) => new(
+        Reason.PlanStale,
+        $"Pacemaker now reports {seen?.Primary ?? "no node"} as the primary and {seen?.Synchronous ?? "no node"} as the synchronous "
+            + $"standby{(seen?.Error is { } error ? $": {error}" : "")}",
+        inner) { Target = Target.Name };
+
+    private async Task<string> MoveAsync(CancellationToken cancellationToken)
+    {
+        // From here it is Pacemaker's to say.
+        (_asked, Primary) = (true, null);
+        await agents.AnyAsync(Target.Name, agent => agent.MoveAsync(Token, Target.Name, cancellationToken));
+        return $"Pacemaker was asked to move the primary to {Target.Name}";
+    }
+
+    private async Task<string> PromoteAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Promoted(
+                await agents.AnyAsync(Target.Name, agent => agent.WaitForPromotionAsync(Token, Target.Name, cancellationToken)));
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // PgCluster has recorded no decision. Once the constraint is removed, Pacemaker chooses a primary and the undo waits for it.
+            throw new PgClusterException(Reason.PlanStale, $"Pacemaker did not promote {Target.Name} in time: {e.Message}", e)
+            {
+                Target = Target.Name,
+                Remedy = "find the cause with crm_mon -1 -A -f; if Pacemaker only needs more time, raise failover.migrate_timeout",
+                IsUndoSafe = true,
+            };
+        }
+    }
+
+    /// <summary>
+    /// Until there is a primary that Pacemaker and the store agree on: the old one, or the target after all. The poolers are led to it
+    /// before they are resumed.
+    /// </summary>
+    private async Task<string> UndoMoveAsync(CancellationToken cancellationToken)
+    {
+        var cleared = await ClearAsync(cancellationToken);
+        while (true)
+        {
+            var nodes = await Observer.ObserveNodesAsync(cancellationToken);
+            if (nodes.FirstOrDefault(n => n.IsRunningPrimary && (n.IsPgcm || n.Pacemaker?.Primary == n.Name)) is { Name: var name })
+            {
+                Primary = name;
+                return $"{cleared}; {name} is {(name == Plan.From ? "still " : "")}the primary, "
+                    + $"and {await RepointToAsync(Config.Node(name), cancellationToken)}";
+            }
+
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
+        }
+    }
+
+    /// <summary>
+    /// By any agent. Where nobody was promoted the target may be gone with its host, and poolers are paused while it is waited for.
+    /// </summary>
+    private async Task<string> ClearAsync(CancellationToken cancellationToken)
+    {
+        if (!_asked)
+        {
+            return "there was no constraint to remove";
+        }
+
+        await agents.ClearMoveAsync(Time, Promotion is null ? Plan.From! : Target.Name, cancellationToken);
+        _asked = false;
+        return "the constraint was removed";
+    }
+
+    private async Task<string> SettleAsync(string[] nodes, CancellationToken cancellationToken)
+    {
+        var left = nodes.ToList();
+        var settled = "";
+        if (!Config.Pacemaker.ClearLockFile)
+        {
+            left.Remove(Plan.From!);
+            settled = $"; {Plan.From} stays stopped (pacemaker.clear_lock_file is false)";
+        }
+        else if (!left.Contains(Plan.From!))
+        {
+            settled = $"; {Plan.From} was not restarted by PgCluster";
+        }
+        else
+        {
+            settled = "; " + await BringBackAsync(Plan.From!, cancellationToken);
+        }
+
+        var states = new Dictionary<string, string>(StringComparer.Ordinal);
+        try
+        {
+            while (left.Count > 0)
+            {
+                foreach (var node in (await Observer.ObserveNodesAsync(cancellationToken)).Where(n => left.Contains(n.Name)))
+                {
+                    states[node.Name] = node.Node.Evidence;
+                    if (Streams(node))
+                    {
+                        left.Remove(node.Name);
+                    }
+                }
+
+                await Task.Delay(BetweenLooks, Time, cancellationToken);
+            }
+        }
+        catch (OperationCanceledException e)
+        {
+            throw new PgClusterException(
+                Reason.StepTimeout,
+                $"{string.Join("; ", left.Select(name => $"{name} does not stream from {Target.Name}: {states.GetValueOrDefault(name)}"))}",
+                e) { Target = left[0] };
+        }
+
+        return $"{string.Join(", ", nodes.Where(states.ContainsKey))} stream from {Target.Name}{settled}";
+    }
+
+    private bool Streams(NodeObservation node)
+    {
+        if (node.Node is not { Role: NodeRole.Standby, State: NodeState.Running } || node.Node.Upstream != Target.Name
+            || (!node.IsPgcm && node.Node.Timeline < Promotion!.Timeline))
+        {
+            return false;
+        }
+
+        return node.Name != Plan.From || node.Pacemaker?.Of(node.Name) is not { Failures.Count: > 0 };
+    }
+
+    /// <summary>It has to have stopped first, which Pacemaker sees to.</summary>
+    private async Task<string> BringBackAsync(string name, CancellationToken cancellationToken)
+    {
+        while (await LookAsync(name, cancellationToken) is { Postgres.PostmasterPid: not 0, Postgres.Role: NodeRole.Primary })
+        {
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
+        }
+
+        return await agents.Of(name).SettleAsync(Token, AddressOf(Target.Name), cancellationToken);
+    }
+
+    private static NodeObservation Of(IEnumerable<NodeObservation> nodes, string name) =>
+        nodes.FirstOrDefault(n => n.Name == name)
+        ?? throw new PgClusterException(Reason.NodeNotFound, $"no node is named {name}") { Target = name };
+
+    private async Task<NodeReport?> LookAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Peers.Node(name).GetStatusAsync(cancellationToken);
+        }
+        catch (PgClusterException)
+        {
+            return null;
+        }
+    }
+}

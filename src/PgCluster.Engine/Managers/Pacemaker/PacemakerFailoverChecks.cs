@@ -1,0 +1,191 @@
+using System.Globalization;
+using PgCluster.Engine.Features.Archive;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Managers.Pacemaker;
+
+/// <summary>
+/// Decides whether a planned failover may be asked of Pacemaker. Pure. The target is the standby that Pacemaker has as the synchronous one,
+/// and no other: its resource agent promotes nobody else. A primary that is gone Pacemaker replaces by itself.
+/// </summary>
+internal static class PacemakerFailoverChecks
+{
+    public static OperationPlan Assess(ClusterView view, FailoverRequest request, FailoverConfig options)
+    {
+        var from = view.Primary;
+        var candidates = Candidates(view, options);
+        var target = request.Target ?? candidates.FirstOrDefault(c => c.Eligible)?.Node;
+        PreflightCheck[] checks = NobodyOfOurs(view) is { } nobody ? [CommonChecks.Quorum(view), nobody] :
+        [
+            CommonChecks.Quorum(view),
+            CommonChecks.LockFree(view, request.HeldLockKey),
+            .. from is null ? NoPrimary(view) : Checks(view, request, options, from, target),
+            FailoverChecks.Target(request, candidates, target),
+            .. FailoverChecks.Redirected(view),
+            .. FailoverChecks.PoolersInUse(view).Select(p => FailoverChecks.Pooler(view, p, from, false, request)),
+            .. FailoverChecks.Proxies(view, false, request),
+        ];
+        return view.Judged(OperationKinds.Failover, checks) with
+        {
+            To = target,
+            Candidates = candidates,
+            Blockers = view.Blockers,
+            Nodes = [.. view.Nodes.Select(n => n.Node)]
+        };
+    }
+
+    /// <summary>As for any planned failover, and Pacemaker has to have the node as the synchronous standby.</summary>
+    private static IReadOnlyList<CandidateVerdict> Candidates(ClusterView view, FailoverConfig options)
+    {
+        var judged = CandidateRule.Judge([.. view.Nodes.Select(n => AsFarAsKnown(view, n))], view.Primary, false, options.MaxLag)
+            .Select(c => Told(view, c)).Select(c => view.Pacemaker?.Of(c.Node) is { } member && member.SyncState == SyncState.Sync
+                ? c
+                : new CandidateVerdict(
+                    c.Node, false, 0,
+                    [
+                        .. c.Eligible ? [] : c.Reasons,
+                        $"is not Pacemaker's synchronous standby: "
+                            + $"{view.Pacemaker?.Of(c.Node)?.Evidence ?? "Pacemaker has no status for it"}"
+                    ]))
+            .ToArray();
+        return [.. judged.Where(c => c.Eligible), .. judged.Where(c => !c.Eligible)];
+    }
+
+    /// <summary>
+    /// Of a standby whose agent, or whose primary's, says nothing, Pacemaker's word counts: one that is synchronous has received every
+    /// commit. What it has to replay is not known.
+    /// </summary>
+    private static NodeObservation AsFarAsKnown(ClusterView view, NodeObservation node) => !IsUntold(view, node) ? node : node with
+    {
+        Postgres = node.Postgres ?? new PostgresStatus { Role = node.Node.Role, State = node.Node.State },
+        Node = node.Node with { LagBytes = node.Node.LagBytes ?? 0 },
+    };
+
+    private static CandidateVerdict Told(ClusterView view, CandidateVerdict verdict) =>
+        verdict.Eligible && view.Nodes.First(n => n.Name == verdict.Node) is var node && IsUntold(view, node) && node.Node.LagBytes is null
+            ? verdict with { Reasons = [$"{node.Node.SyncState}: {node.Node.Evidence}", "replay lag unknown"] }
+            : verdict;
+
+    private static bool IsUntold(ClusterView view, NodeObservation node) => node.IsPgcm || view.Primary is { IsPgcm: true };
+
+    /// <summary>Somebody has to read Pacemaker, and to be asked for the move.</summary>
+    private static PreflightCheck? NobodyOfOurs(ClusterView view) =>
+        view.Nodes.Any(n => n.IsPgcm) && view.Nodes.All(n => n.Postgres is null)
+            ? new("AgentOfOurs", CheckStatus.Failed,
+                $"the pgsql-cluster-manager agent runs on {string.Join(", ", view.Nodes.Where(n => n.IsPgcm).Select(n => n.Name))}, "
+                    + "and no PgCluster agent responds, so the state of Pacemaker is unknown",
+                "replace pgcm supervise with pgcluster supervise on one node; until then, use pgcm failover",
+                Reason.ForeignAgent)
+            : null;
+
+    /// <summary>What pgsql-cluster-manager's agents do not say or do, of each.</summary>
+    private static IEnumerable<PreflightCheck> Pgcm(ClusterView view, NodeObservation primary) =>
+        view.Nodes.Where(n => n.IsPgcm).Select(n => new PreflightCheck(
+            "AgentOfOurs", CheckStatus.Warning,
+            n.Name == primary.Name
+                ? $"the primary, {n.Name}, runs the pgsql-cluster-manager agent: no CHECKPOINT runs before the pause, and the server "
+                    + "stays stopped after the failover until you remove PGSQL.lock"
+                : $"{n.Name} runs the pgsql-cluster-manager agent, so its state is known only through Pacemaker ({n.Node.Evidence})",
+            $"replace pgcm supervise with pgcluster supervise on {n.Name}", Reason.ForeignAgent));
+
+    /// <summary>What only an agent of ours could look at on the primary.</summary>
+    private static IEnumerable<PreflightCheck> UnseenOnPrimary(NodeObservation primary, FailoverRequest request)
+    {
+        var why = $"the pgsql-cluster-manager agent on {primary.Name} does not report";
+        yield return new(
+            "Slots", CheckStatus.Warning, $"{why} logical slots, which a failover would lose",
+            $"check pg_replication_slots on {primary.Name}");
+        yield return new(
+            "Archiver", CheckStatus.Warning, $"{why} unarchived WAL, which would delay the shutdown",
+            $"check pg_stat_archiver on {primary.Name}");
+        yield return request.BlockerPolicy == BlockerPolicy.Abort
+            ? new(
+                "PauseBlockers", CheckStatus.Failed, $"{why} open transactions", "use -BlockerPolicy Wait",
+                Reason.ForeignAgent)
+            : new(
+                "PauseBlockers", CheckStatus.Warning,
+                $"{why} open transactions{(request.BlockerPolicy == BlockerPolicy.Terminate ? " and cannot terminate them" : "")}"
+                    + "; the pause waits for them",
+                $"check pg_stat_activity on {primary.Name}");
+    }
+
+    private static IEnumerable<PreflightCheck> NoPrimary(ClusterView view)
+    {
+        var running = view.RunningPrimaries.Select(n => n.Name).ToArray();
+        yield return running.Length > 1
+            ? new(
+                "OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", running)} both run as a primary",
+                "stop the server that Pacemaker does not report as the primary", Reason.SplitBrain)
+            : new("OnePrimary", CheckStatus.Failed, view.NoPrimaryEvidence,
+                "Pacemaker replaces a failed primary automatically; run crm_mon -1 and Test-PgCluster to see why it has not",
+                Reason.NoPrimary);
+    }
+
+    private static IEnumerable<PreflightCheck> Checks(
+        ClusterView view, FailoverRequest request, FailoverConfig options, NodeObservation primary, string? target)
+    {
+        yield return new(
+            "OnePrimary", CheckStatus.Passed,
+            string.Create(CultureInfo.InvariantCulture, $"{primary.Name} is the primary on timeline {primary.Node.Timeline}"));
+        yield return Believed(view, primary);
+        if (view.Pacemaker is { } pacemaker)
+        {
+            yield return pacemaker.InMaintenance
+                ? new(
+                    "NotInMaintenance", CheckStatus.Failed, "Pacemaker is in maintenance mode and would not move the primary",
+                    PacemakerCheckup.EndMaintenance, Reason.PreflightFailed)
+                : new("NotInMaintenance", CheckStatus.Passed, "Pacemaker is not in maintenance mode");
+            foreach (var check in PacemakerCheckup.Moves(pacemaker))
+            {
+                yield return check;
+            }
+
+            foreach (var member in pacemaker.Members.Where(m => m.Name == target && m.Failures.Count > 0))
+            {
+                yield return new("NoFailures", CheckStatus.Failed,
+                    $"Pacemaker actions failed on {member.Name}: "
+                        + string.Join(", ", member.Failures.Select(
+                            f => f.Value == int.MaxValue
+                                ? $"{f.Key} until Pacemaker gave up"
+                                : string.Create(CultureInfo.InvariantCulture, $"{f.Key} {f.Value} times")))
+                        + $": {member.Evidence}",
+                    $"fix the cause, then run crm_resource --cleanup --node {member.Name}", Reason.PreflightFailed);
+            }
+        }
+
+        yield return FailoverChecks.Published(view, primary);
+        foreach (var check in FailoverChecks.Agents(view, request, target))
+        {
+            yield return check;
+        }
+
+        foreach (var check in Pgcm(view, primary))
+        {
+            yield return check;
+        }
+
+        foreach (var check in primary.IsPgcm
+            ? UnseenOnPrimary(primary, request)
+            : [
+                .. FailoverSideEffects.Checks(view, primary, target, request), ArchiveChecks.Archiver(primary, options),
+                FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options)
+            ])
+        {
+            yield return check;
+        }
+    }
+
+    private static PreflightCheck Believed(ClusterView view, NodeObservation primary) => view.Pacemaker switch
+    {
+        null => new("PacemakerAnswers", CheckStatus.Failed,
+            string.Join("; ", view.Nodes.Select(n => $"{n.Name}: {n.Pacemaker?.Error ?? n.Node.Evidence}")),
+            "restore Pacemaker first; it performs the failover", Reason.PacemakerUnavailable),
+        var pacemaker when pacemaker.Primary != primary.Name => new("PacemakerAgrees", CheckStatus.Failed,
+            $"Pacemaker reports {pacemaker.Primary ?? "no node"} as the primary, but {primary.Name} runs as one",
+            "wait for Pacemaker's next monitor action, or check crm_mon -1", Reason.PreflightFailed),
+        var pacemaker => new(
+            "PacemakerAgrees", CheckStatus.Passed,
+            $"Pacemaker reports {primary.Name} as the primary of {pacemaker.Resource} and {pacemaker.Synchronous ?? "no node"} as the "
+                + $"synchronous standby"),
+    };
+}

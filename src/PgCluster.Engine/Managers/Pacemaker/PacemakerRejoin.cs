@@ -1,0 +1,142 @@
+using System.Globalization;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Managers.Pacemaker;
+
+/// <summary>
+/// Brings a node's server back as a standby where that takes more than a start: what only it has is taken back, or it starts from a new
+/// copy. Pacemaker runs nothing on the node meanwhile, and starts the server at the end.
+/// </summary>
+internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cleanups, OldPrimary oldPrimary)
+{
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>See <see cref="ICommonNodeAgent.RejoinAsync"/>.</summary>
+    public async Task<RejoinOutcome> RunAsync(
+        OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    {
+        var roles = await node.RolesAsync(cancellationToken);
+        if (roles.Primary?.Node.Name != upstream.Name)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"Pacemaker now reports {roles.Primary?.Node.Name ?? "no node"} as the primary")
+            {
+                Target = node.Self.Name
+            };
+        }
+
+        var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
+        var plan = RejoinRule.Decide(situation, order.Options);
+        RefuseIdle(node.Seen!.Report);
+        if (order.Against(plan) is { } against)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name };
+        }
+
+        if (plan.Method == RejoinMethod.Follow)
+        {
+            await oldPrimary.SettleAsync(roles, upstream, cancellationToken);
+            return new RejoinOutcome(RejoinMethod.Follow, null);
+        }
+
+        PacemakerLog.Rejoining(node.Logger, upstream.Name, plan.Method, plan.Why);
+        var standby = new PendingCleanup(CleanupKind.Standby, node.Self.Name, operation.LockKey, operation.LockRevision);
+        await cleanups.DoAsync(standby, cancellationToken);
+        try
+        {
+            await WaitAsync("stop", s => s.PostmasterPid == 0, cancellationToken);
+            return await ComeBackAsync(plan, upstream, order.MayClone, roles.Resource, standby, cancellationToken);
+        }
+        catch (PgClusterException)
+        {
+            // The lock file of a server that is not as it should be keeps Pacemaker from starting it.
+            await cleanups.RevertAsync(standby, cancellationToken);
+            throw;
+        }
+    }
+
+    private async Task<RejoinOutcome> ComeBackAsync(
+        RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, PendingCleanup standby,
+        CancellationToken cancellationToken)
+    {
+        if (plan.Method == RejoinMethod.Rewind && await RewindAsync(plan, upstream, mayClone, resource, cancellationToken) is { } rewound)
+        {
+            await StartAsync(resource, standby, cancellationToken);
+            return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
+        }
+
+        var cloned = await node.Server.StandbySource.CloneAsync(
+            upstream, plan.KeepCopy, ct => StartAsync(resource, standby, ct), cancellationToken);
+        return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
+    }
+
+    /// <summary>Null when it did not help, and a new copy may.</summary>
+    private async Task<RejoinResult?> RewindAsync(
+        RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, CancellationToken cancellationToken)
+    {
+        // The resource agent removes its own where a server was the last of its partition, and would start what is half rewound when this
+        // agent dies.
+        node.Pacemaker.CreateLockFile(resource.TemporaryDirectory);
+        try
+        {
+            return await node.Server.StandbySource.RewindAsync(upstream, plan.KeepCopy, cancellationToken);
+        }
+        catch (PgClusterException e) when (mayClone)
+        {
+            PacemakerLog.RewindFailed(node.Logger, e.Message);
+            return null;
+        }
+    }
+
+    private async Task StartAsync(PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
+    {
+        node.Pacemaker.RemoveLockFile(resource.TemporaryDirectory);
+        await cleanups.RevertAsync(standby, cancellationToken);
+        await node.Pacemaker.RefreshAsync(resource.Name, node.Self.Name, cancellationToken);
+        await WaitAsync("start", s => s.State == NodeState.Running, cancellationToken);
+    }
+
+    /// <summary>Both may have begun after the plan was made.</summary>
+    private void RefuseIdle(PacemakerReport seen)
+    {
+        if (seen.InMaintenance || seen.Of(node.Self.Name) is { InStandby: true })
+        {
+            throw new PgClusterException(
+                Reason.PlanStale,
+                $"Pacemaker would no longer start the server of {node.Self.Name}: "
+                    + $"{(seen.InMaintenance ? "it is in maintenance mode" : "the node is in standby mode")}") { Target = node.Self.Name };
+        }
+    }
+
+    /// <summary>
+    /// Until Pacemaker has done its part. A server that is on its way may take as long as it needs, unless Pacemaker says that it failed.
+    /// </summary>
+    /// <param name="action">What Pacemaker has to do, as it calls that itself.</param>
+    /// <param name="isSo">Whether it has.</param>
+    private async Task WaitAsync(string action, Func<PostgresStatus, bool> isSo, CancellationToken cancellationToken)
+    {
+        var patience = node.Config.Failover.FollowTimeout;
+        var began = node.Time.GetTimestamp();
+        while (await node.ProbeAsync(cancellationToken) is var status && !isSo(status))
+        {
+            if (node.Time.GetElapsedTime(began) > patience)
+            {
+                var seen = (await node.LookAsync(cancellationToken)).Report;
+                var member = seen.Of(node.Self.Name);
+                if (status.State != NodeState.Starting || seen.InMaintenance || member?.Failures.ContainsKey(action) == true)
+                {
+                    throw new PgClusterException(Reason.StepTimeout, string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"Pacemaker did not {action} the server of {node.Self.Name} within {patience.TotalSeconds:0.###} s: "
+                            + $"{seen.Error ?? (seen.InMaintenance ? "it is in maintenance mode" : member?.Evidence)}"))
+                    {
+                        Target = node.Self.Name
+                    };
+                }
+
+                began = node.Time.GetTimestamp();
+            }
+
+            await Task.Delay(BetweenLooks, node.Time, cancellationToken);
+        }
+    }
+}

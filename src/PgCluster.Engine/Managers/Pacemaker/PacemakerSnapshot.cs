@@ -1,0 +1,56 @@
+namespace PgCluster.Engine.Managers.Pacemaker;
+
+/// <summary>One look at Pacemaker.</summary>
+/// <param name="Roles">Who is what; null when that is not known, or not to be believed.</param>
+/// <param name="Report">What is said of it to others.</param>
+/// <param name="Error">Why the roles are not known; null when they are.</param>
+internal sealed record PacemakerSnapshot(PacemakerRoles? Roles, PacemakerReport Report, PgClusterException? Error = null)
+{
+    /// <summary>Looks. What keeps it from an answer is in the report.</summary>
+    public static async Task<PacemakerSnapshot> TakeAsync(
+        IPacemaker pacemaker, PacemakerConfig options, CancellationToken cancellationToken)
+    {
+        Cib cib;
+        try
+        {
+            cib = await pacemaker.ReadAsync(cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            return new PacemakerSnapshot(null, new PacemakerReport { Error = e.Message }, e);
+        }
+
+        var report = new PacemakerReport
+        {
+            HasQuorum = cib.HasQuorum,
+            InMaintenance = cib.InMaintenance,
+            Fences = cib.Fences,
+            QuorumPolicy = cib.QuorumPolicy
+        };
+        try
+        {
+            var roles = PacemakerRoles.Of(cib, options);
+            var moves = cib.Moves.ToLookup(m => m.Resource == roles.Resource.Group || m.Resource == roles.Resource.Name);
+            return new PacemakerSnapshot(roles, report with
+            {
+                Resource = roles.Resource.Name,
+                Group = roles.Resource.Group!,
+                Primary = roles.Primary?.Node.Name,
+                IsSynchronous = roles.Resource.IsSynchronous,
+                Synchronous = roles.Synchronous?.Node.Name,
+                Members =
+                [
+                    .. roles.Servers.Select(s => new PacemakerMember(
+                        s.Node.Name, s.Node.IsOnline, s.Node.InStandby, s.Role, s.SyncState, s.Failures, s.Evidence) { State = s.State })
+                ],
+                Moves = [.. moves[true].Select(m => m.Id)],
+                OtherMoves = [.. moves[false]],
+                LockFile = pacemaker.HasLockFile(roles.Resource.TemporaryDirectory),
+            });
+        }
+        catch (PgClusterException e)
+        {
+            return new PacemakerSnapshot(null, report with { Error = e.Message }, e);
+        }
+    }
+}

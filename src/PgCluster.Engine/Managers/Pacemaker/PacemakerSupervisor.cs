@@ -1,0 +1,137 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Features.Switchover;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Managers.Pacemaker;
+
+/// <summary>
+/// The agent of one node, manager pacemaker: Pacemaker decides who is the primary, and starts, stops and promotes servers. This publishes
+/// what it decides, keeps Pacemaker as the store asks for it, and has an old primary started again where that is safe.
+/// </summary>
+internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
+{
+    private readonly PacemakerContext _node;
+    private readonly PacemakerPublisher _publisher;
+    private readonly PendingCleanups _cleanups;
+    private readonly OldPrimary _oldPrimary;
+    private readonly RedirectSettler _redirects;
+    private bool _cleanedUp;
+
+    /// <summary>Makes the agent of <paramref name="self"/>; <paramref name="servers"/> asks the servers of other nodes.</summary>
+    public PacemakerSupervisor(
+        NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store,
+        TimeProvider time, ILogger<PacemakerSupervisor> logger, string version, string machine)
+    {
+        _node = new PacemakerContext(self, config, server, servers, pacemaker, store, time, logger, version, machine);
+        _publisher = new PacemakerPublisher(_node);
+        _cleanups = new PendingCleanups(_node);
+        _oldPrimary = new OldPrimary(_node);
+
+        // Until then a pause of the redirect's client may still be held.
+        _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger, config.Nodes);
+        Commands = new PacemakerCommands(_node, _publisher, _cleanups, _oldPrimary);
+    }
+
+    public override PacemakerCommands Commands { get; }
+
+    private protected override AgentContext Node => _node;
+
+    private protected override TimeSpan UntilNextRound => _node.Config.Pacemaker.PollInterval;
+
+    public override async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var watching = Loops.RunAsync(
+            [
+                ("watch of Pacemaker", WatchPacemakerAsync), Node.Watch(_node.Keys.Primary, _ => _node.Wake()),
+                Node.Watch(StoreKeys.Suspended, _ => _node.Wake(), isPrefix: true),
+            ],
+            cancellationToken);
+        await RunRoundsAsync(cancellationToken);
+        await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>Withdraws the node's report from the store.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _node.Report.DisposeAsync();
+        _node.Dispose();
+    }
+
+    private protected override async Task ReconcileAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await _node.EnterAsync(cancellationToken);
+        var published = _publisher.ReadAsync(cancellationToken);
+        var probe = _node.ProbeAsync(cancellationToken);
+        await Task.WhenAll(published, probe).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var own = await probe;
+        var before = await published;
+
+        var look = await _node.LookAsync(cancellationToken);
+        Say(look);
+        await _publisher.ReconcileAsync(before, look, own, cancellationToken);
+        await _node.Report.PutAsync(_node.Describe(own), cancellationToken);
+
+        var state = await _node.UpdateSuspensionsAsync(
+            await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken), cancellationToken);
+        await _cleanups.ReconcileAsync(look, state.IsSuspended, cancellationToken);
+        await _oldPrimary.ReconcileAsync(look, own, cancellationToken);
+        if (own is { Role: NodeRole.Primary, State: NodeState.Running })
+        {
+            await _redirects.ReconcileAsync(
+                await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken) is not null, cancellationToken);
+        }
+
+        // A repair that has not seen the end of its start leaves the old data directory.
+        var streams = own is { Role: NodeRole.Standby, State: NodeState.Running };
+        if (streams && !_cleanedUp)
+        {
+            await _node.Server.StandbySource.CleanUpAfterRejoinAsync(cancellationToken);
+        }
+
+        _cleanedUp = streams;
+    }
+
+    /// <summary>Says who is what when that has changed.</summary>
+    private void Say(PacemakerSnapshot look)
+    {
+        if (!IsNews(look.Report.Error ?? $"{look.Report.Primary} {look.Report.Synchronous}"))
+        {
+            return;
+        }
+
+        if (look.Report.Error is { } error)
+        {
+            PacemakerLog.Unusable(_node.Logger, error);
+        }
+        else
+        {
+            PacemakerLog.Roles(_node.Logger, look.Report.Primary ?? "no node", look.Report.Synchronous ?? "no node");
+        }
+    }
+
+    /// <summary>Looks again when something has happened to a resource.</summary>
+    private async Task WatchPacemakerAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                await foreach (var _ in _node.Pacemaker.WatchAsync(cancellationToken))
+                {
+                    _node.Wake();
+                }
+            }
+            catch (PgClusterException e)
+            {
+                PacemakerLog.NotWatching(_node.Logger, _node.Config.Pacemaker.PollInterval.TotalSeconds, e.Message);
+                if (e.Reason == Reason.MissingProgram)
+                {
+                    return;
+                }
+            }
+
+            // It ends with Pacemaker, too, and comes back with it.
+            await Task.Delay(_node.Config.Agent.StateTtl, _node.Time, cancellationToken);
+        }
+    }
+}

@@ -1,0 +1,203 @@
+using PgCluster.Engine.Features.Membership;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Managers.Patroni;
+
+/// <summary>
+/// Takes a running cluster over from Patroni. A paused Patroni still changes slots and synchronous_standby_names, so it has to be stopped
+/// first, which only an operator can do. The adoption and the import of the settings are operations of their own, each under the lock.
+/// </summary>
+/// <param name="file">The configuration without the members that are on record.</param>
+internal sealed class PatroniAdoption(ClusterScope cluster, ClusterConfig file, InitializeRequest request, IPatroniTransport transport)
+    : ClusterOperation(cluster, request.Why, request.Actor)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
+
+    private PatroniApi _api = null!;
+    private PatroniFacts _patroni = null!;
+    private IReadOnlyList<StoreEntry> _stored = [];
+    private Members _members = null!;
+
+    private ClusterScope Adopted => Cluster with { Config = MemberOverlay.Apply(file, _members) };
+
+    private string[] All => [.. Config.Nodes.Select(n => n.Name)];
+
+    private Dictionary<string, string> Imported =>
+        _patroni.Cluster.Members.ToDictionary(m => StoreKeys.Members + m.Name, m => _members.Records[m.Name].ToJson())
+            .Append(new(StoreKeys.Inherited, _patroni.Options.ToJson())).ToDictionary();
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (request.New || request.Replace || file.Patroni.Urls.Count == 0)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, file.Patroni.Urls.Count == 0
+                ? "patroni.urls is empty; set it to the URL of Patroni's REST API, in the configuration file or as an option"
+                : "a cluster that is taken over from Patroni cannot also be created or replaced");
+        }
+
+        _patroni = await ReadPatroniAsync(cancellationToken);
+        _stored = (await Store.ListAsync(StoreKeys.Members, cancellationToken)).Entries;
+        _members = _patroni.Over(Members.From(_stored), Actor);
+
+        var adoption = new InitializeOperation(Adopted, request);
+        var facts = await adoption.LookAsync(cancellationToken);
+        var assessed = adoption.Decide(facts with { Nodes = [.. facts.Nodes.Select(WithoutPatroni)] });
+        var system = facts.Nodes.FirstOrDefault(n => n.Name == assessed.To)?.Survey?.Server.SystemIdentifier;
+        PreflightCheck[] checks =
+        [
+            .. PatroniAdoptionChecks.Run(_patroni, Adopted.Config, system),
+            .. PatroniAdoptionChecks.Options(_patroni.Settings, Adopted.Config),
+            .. VersionChecks.CurrentAgents(facts.Nodes.Select(n => (n.Name, n.Survey?.AgentVersion)), "inherit Patroni's options"),
+            .. assessed.Checks,
+        ];
+        return CreatePlan(assessed with { Checks = checks, Steps = [] }, AddSteps);
+    }
+
+    private static bool IsPatroni(string name) => name.StartsWith("patroni", StringComparison.OrdinalIgnoreCase);
+
+    private static SurveyedNode WithoutPatroni(SurveyedNode node) => node.Survey is not { } survey ? node : node with
+    {
+        Survey = survey with
+        {
+            ManagerSessions = [.. (survey.ManagerSessions ?? []).Where(name => !IsPatroni(name))],
+            ManagerPrograms = [.. (survey.ManagerPrograms ?? []).Where(name => !IsPatroni(name))],
+        },
+    };
+
+    private void AddSteps()
+    {
+        var name = _patroni.Name;
+        Step("import", "record Patroni's tags, permanent slots and synchronous mode in etcd", All, Options.FollowTimeout, ImportAsync,
+            undo: ("remove them", RemoveImportAsync));
+        Step("suspend", $"pause Patroni cluster {name}; there is no automatic failover until the adoption", All, 2 * Options.FollowTimeout,
+            PauseAsync, undo: ("resume Patroni", ResumeAsync));
+        Step("handover", "wait until you have stopped Patroni on every node; a paused Patroni leaves PostgreSQL running", All,
+            request.Timeout, UntilStoppedAsync);
+        Step("adopt", "adopt the running servers, and replace Patroni's member slots", All, UnlimitedTimeout,
+            ct => RunAsync(() => new InitializeOperation(Adopted, request), "run Initialize-PgCluster, or start and resume Patroni", ct),
+            pointOfNoReturn: true);
+        Step("settings", "import the PostgreSQL settings and pg_hba.conf", All, UnlimitedTimeout, ImportSettingsAsync);
+    }
+
+    private async Task<PatroniFacts> ReadPatroniAsync(CancellationToken cancellationToken)
+    {
+        // The servers' system identifier shows whether it is the same cluster, so the names may differ.
+        var name = await new PatroniApi(transport, file, Time).ReadNameAsync(cancellationToken);
+        _api = new(transport, file with { Name = name }, Time);
+        var members = await _api.ReadClusterAsync(null, cancellationToken);
+        var leader = members.Leader?.Api;
+        await (leader is null ? Task.CompletedTask : _api.VerifyAccessAsync(leader, cancellationToken));
+        return new(
+            name, members, await _api.ReadSettingsAsync(cancellationToken),
+            leader is null ? null : (await _api.ReadNodeAsync(leader, file.Patroni.Timeout, cancellationToken)).Server.SystemIdentifier);
+    }
+
+    private async Task<string> ImportAsync(CancellationToken cancellationToken)
+    {
+        var commit = await Store.CommitAsync(
+            [new StoreCondition.Absent(StoreKeys.Cluster), .. Imported.Keys.Select(key => StoreCondition.Unchanged(key, Stored(key)))],
+            [.. Imported.Select(entry => new StoreOperation.Put(entry.Key, entry.Value))], cancellationToken);
+        if (!commit.Succeeded)
+        {
+            throw new PgClusterException(Reason.PlanStale, "the cluster was initialized, or its members were changed, after planning");
+        }
+
+        while ((await Store.GetReportsAsync(cancellationToken)).Count(r => r.MembersRevision >= commit.Revision) < All.Length)
+        {
+            await Task.Delay(PollInterval, Time, cancellationToken);
+        }
+
+        return string.Join("; ", Config.Nodes
+            .SelectMany(node => NodeSettings.Differences(node, Adopted.Config.Node(node.Name)).Select(change => $"{node.Name} {change}"))
+            .Append($"synchronous.mode is {Adopted.Config.Synchronous.Mode.ToString().ToLowerInvariant()}"));
+    }
+
+    private async Task<string> RemoveImportAsync(CancellationToken cancellationToken)
+    {
+        var commit = await Store.CommitAsync(
+            [new StoreCondition.Absent(StoreKeys.Cluster)],
+            [
+                .. Imported.Keys.Select(StoreOperation (key) =>
+                    Stored(key) is { } before ? new StoreOperation.Put(key, before.Value) : new StoreOperation.Delete(key)),
+            ],
+            cancellationToken);
+        return commit.Succeeded ? "removed" : "kept, because the cluster has been initialized";
+    }
+
+    private StoreEntry? Stored(string key) => _stored.FirstOrDefault(entry => entry.Key == key);
+
+    /// <summary>A member that has not seen the pause would stop its server when it is stopped.</summary>
+    private async Task<string> PauseAsync(CancellationToken cancellationToken)
+    {
+        await _api.SetPauseAsync(true, cancellationToken);
+        while (!(await AskMembersAsync(cancellationToken)).All(member => member is { IsPaused: true }))
+        {
+            await Task.Delay(PollInterval, Time, cancellationToken);
+        }
+
+        return "every member is paused; stop and disable Patroni on every node now";
+    }
+
+    private async Task<string> ResumeAsync(CancellationToken cancellationToken)
+    {
+        if (_patroni.Cluster.IsPaused)
+        {
+            return "Patroni stays paused, as it was before";
+        }
+
+        await _api.SetPauseAsync(false, cancellationToken);
+        return "Patroni is resumed; start it on every node where it was stopped";
+    }
+
+    private async Task<string> UntilStoppedAsync(CancellationToken cancellationToken)
+    {
+        while ((await AskMembersAsync(cancellationToken)).Any(member => member is not null)
+            || (await new InitializeOperation(Adopted, request).LookAsync(cancellationToken)).Nodes
+                .Any(n => n.Survey is null || n.Survey.ManagerSessions?.Any(IsPatroni) == true))
+        {
+            await Task.Delay(PollInterval, Time, cancellationToken);
+        }
+
+        return "Patroni neither responds nor is connected to any server";
+    }
+
+    private async Task<IEnumerable<PatroniNode?>> AskMembersAsync(CancellationToken cancellationToken) =>
+        (await Task.WhenAll(_patroni.Cluster.Members.Select(m => m.Api).OfType<HostPort>()
+            .Select(api => PatroniServer.TryAsync(_api.ReadNodeAsync(api, file.Patroni.Timeout, cancellationToken)))))
+        .Select(answer => answer.Result);
+
+    private async Task<string> ImportSettingsAsync(CancellationToken cancellationToken)
+    {
+        var import = new SettingsRequest
+        {
+            Values = new Dictionary<string, string?>(), AddRules = [], NoRestart = true, Why = "imported from Patroni", Actor = Actor,
+        };
+        return await Store.GetAsync(StoreKeys.Cluster, cancellationToken) is null
+            ? "skipped: the cluster was not adopted"
+            : await RunAsync(
+                () => new SettingsOperation(Adopted, import),
+                "the cluster is adopted, and its first change of settings imports them", cancellationToken);
+    }
+
+    /// <summary>Plans again for a while, because a standby may be reconnecting just then.</summary>
+    private async Task<string> RunAsync(Func<ClusterOperation> create, string remedy, CancellationToken cancellationToken)
+    {
+        var began = Time.GetTimestamp();
+        var operation = create();
+        while ((await operation.PlanAsync(cancellationToken)).Refusal is { } refusal)
+        {
+            operation = Time.GetElapsedTime(began) < Options.FollowTimeout / 3
+                ? create()
+                : throw new PgClusterException(refusal.Reason, $"{refusal.Message}; {remedy}", refusal);
+            await Task.Delay(PollInterval, Time, cancellationToken);
+        }
+
+        var report = operation.Plan.HasNothingToDo ? null : await operation.RunAsync(null, cancellationToken);
+        return report?.Error is { } error
+            ? throw new PgClusterException(report.ErrorReason ?? Reason.NeedsOperator, $"{error} (operation {report.Id})")
+            : report is null ? "there was nothing to do"
+            : string.Join("; ", operation.Plan.Checks.Where(check => check.Name == "SettingsImport").SelectMany(check => check.Objects)
+                .Select(setting => $"{setting} differs between the nodes").Prepend($"operation {report.Id}"));
+    }
+}

@@ -1,0 +1,133 @@
+namespace PgCluster.Engine.Managers.Patroni;
+
+/// <summary>
+/// Copies Patroni's members and its primary into the store. The primary is the member that holds the leader lock and accepts writes:
+/// Patroni takes the lock, and reports the member as the leader, before the promotion.
+/// </summary>
+internal sealed class PatroniMirror(PatroniApi api, IServerProbe probe, ClusterConfig config, IClusterStore store, TimeProvider time)
+{
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan SearchInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan LongestSearch = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>Returns the primary; null when there is none. The last primary then stays published.</summary>
+    /// <param name="first">The member to ask first; null for any.</param>
+    public async Task<NodeConfig?> RefreshAsync(HostPort? first, CancellationToken cancellationToken)
+    {
+        var cluster = await api.ReadClusterAsync(first, cancellationToken);
+        foreach (var member in cluster.Members.Where(m => m.Record is not null))
+        {
+            await store.CompareAndUpdateAsync(StoreKeys.Members + member.Name, member.Record!.ToJson(), cancellationToken);
+        }
+
+        var leader = (await NodesAsync(cancellationToken)).FirstOrDefault(n => n.Name == cluster.Leader?.Name);
+        if (leader is null || !await AcceptsWritesAsync(leader, cancellationToken))
+        {
+            return null;
+        }
+
+        await PublishAsync(leader, cancellationToken);
+        return leader;
+    }
+
+    /// <summary>Returns the revision.</summary>
+    public Task<long> PublishAsync(NodeConfig primary, CancellationToken cancellationToken) =>
+        store.CompareAndUpdateAsync(config.Etcd.PrimaryKey, new PrimaryAddress(primary.Host, primary.Port).ToString(), cancellationToken);
+
+    /// <summary>
+    /// Runs until cancelled. The servers are probed often and Patroni is asked rarely, because its REST API has few threads.
+    /// </summary>
+    public async Task TrackAsync(Action<string> warn, CancellationToken cancellationToken)
+    {
+        var (primary, first, isSilent, seenAt) = (default(NodeConfig), default(HostPort), false, time.GetTimestamp());
+        while (true)
+        {
+            try
+            {
+                (primary, isSilent) = (await RefreshAsync(first, cancellationToken), false);
+            }
+            catch (PgClusterException e)
+            {
+                if (!isSilent)
+                {
+                    warn($"Could not read the leader from Patroni; retrying: {e.Message}");
+                }
+
+                isSilent = true;
+            }
+
+            // A writable server that Patroni has not confirmed must not cause a stream of requests.
+            var isUnconfirmed = first is not null && primary?.Agent != first;
+            await Task.Delay(isUnconfirmed ? ProbeInterval : TimeSpan.Zero, time, cancellationToken);
+            seenAt = primary is null ? seenAt : time.GetTimestamp();
+            var interval = time.GetElapsedTime(seenAt) < LongestSearch ? SearchInterval : ProbeInterval;
+            first = (await FindNewWriterAsync(primary, interval, cancellationToken))?.Agent;
+        }
+    }
+
+    private async Task<IReadOnlyList<NodeConfig>> NodesAsync(CancellationToken cancellationToken) =>
+        MemberOverlay.Apply(config with { Nodes = [] }, await Members.ReadAsync(store, cancellationToken)).Nodes;
+
+    private async Task<bool> AcceptsWritesAsync(NodeConfig node, CancellationToken cancellationToken)
+    {
+        var answer = (await probe.LookAsync(node, config.Postgres.ConnectTimeout, cancellationToken)).Answer;
+        try
+        {
+            return answer is ServerAnswer.Writes or ServerAnswer.Standby
+                ? answer == ServerAnswer.Writes
+                : (await api.ReadNodeAsync(node.Agent, config.Postgres.ConnectTimeout, cancellationToken)).Server
+                    is { Role: NodeRole.Primary, State: NodeState.Running };
+        }
+        catch (PgClusterException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Waits until the primary stops accepting writes and any server accepts them. Returns null when the next refresh is due.
+    /// </summary>
+    private async Task<NodeConfig?> FindNewWriterAsync(NodeConfig? primary, TimeSpan interval, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(RefreshInterval, time, cancellationToken);
+        using var found = CancellationTokenSource.CreateLinkedTokenSource(limit.Token);
+        try
+        {
+            await (primary is null ? Task.CompletedTask : UntilAsync(primary, writes: false, ProbeInterval, found.Token));
+            var searches = (await NodesAsync(cancellationToken)).Select(node => UntilAsync(node, writes: true, interval, found.Token));
+            return await await Task.WhenAny([.. searches, NeverAsync(found.Token)]);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return null;
+        }
+        finally
+        {
+            await found.CancelAsync();
+        }
+
+        static Task<NodeConfig> NeverAsync(CancellationToken token) => new TaskCompletionSource<NodeConfig>().Task.WaitAsync(token);
+    }
+
+    private async Task<NodeConfig> UntilAsync(NodeConfig node, bool writes, TimeSpan interval, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var answer = (await probe.LookAsync(node, config.Postgres.ConnectTimeout, cancellationToken)).Answer;
+            if (answer != ServerAnswer.Refused && answer == ServerAnswer.Writes == writes)
+            {
+                return node;
+            }
+
+            // Each failed login is a line in the server's log.
+            var delay = answer switch
+            {
+                ServerAnswer.Refused => RefreshInterval,
+                ServerAnswer.Silent => ProbeInterval,
+                _ => interval,
+            };
+            await Task.Delay(delay, time, cancellationToken);
+        }
+    }
+}

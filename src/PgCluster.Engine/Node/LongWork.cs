@@ -1,0 +1,62 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Node;
+
+/// <summary>A feature's work that continues when a change of the members replaces the <see cref="NodeSupervisor"/>.</summary>
+internal interface ILongWork : IAsyncDisposable
+{
+    /// <summary>Cancels what is running. A result stays, because a successor may adopt it.</summary>
+    Task CancelAsync();
+
+    /// <summary>Leaves the results to the next agent process, which has adopted them.</summary>
+    void Disown();
+}
+
+/// <summary>Owns everything that can take hours on a node: its job, and the work of the features.</summary>
+internal sealed class LongWork : ILongWork
+{
+    private readonly List<ILongWork> _features = [];
+    private volatile NodeContext? _node;
+
+    public LongWork() => Jobs = new(this);
+
+    /// <summary>The context of the current supervisor.</summary>
+    public NodeContext Node => _node ?? throw new InvalidOperationException("no supervisor is attached");
+
+    public NodeJobs Jobs { get; }
+
+    public ServingWatch Serving { get; } = new();
+
+    /// <summary>The queue of history entries, to which a job of an earlier supervisor may still add one.</summary>
+    public NodeHistory History => field ??= new(Node.Self.Name, Node.Config.Name, Node.Store, Node.Time);
+
+    /// <inheritdoc cref="NodeDuty.PreventsHandoff"/>
+    public bool PreventsHandoff => IsCopying || Node.Duties.Any(duty => duty.PreventsHandoff);
+
+    private bool IsCopying => Jobs.Current?.Info.Kind is JobKinds.Rewind or JobKinds.BaseBackup;
+
+    public void Attach(NodeContext node) => _node = node;
+
+    /// <summary>A feature's work. Call it when the duty is created.</summary>
+    public T GetOrAdd<T>(Func<LongWork, T> create)
+        where T : ILongWork
+    {
+        _features.AddRange(_features.OfType<T>().Any() ? [] : [create(this)]);
+        return _features.OfType<T>().Single();
+    }
+
+    /// <summary>Called when a supervisor stops. Cancels what the next one in this process cannot continue.</summary>
+    public Task DetachAsync() => !Node.MembersHaveChanged ? CancelAsync()
+        : IsCopying ? Task.CompletedTask
+        : Jobs.CancelAsync("the cluster's members have changed");
+
+    public Task CancelAsync() => Task.WhenAll([Jobs.CancelAsync("the agent is stopping"), .. _features.Select(work => work.CancelAsync())]);
+
+    public void Disown() => _features.ForEach(work => work.Disown());
+
+    public async ValueTask DisposeAsync()
+    {
+        await CancelAsync();
+        await Task.WhenAll(_features.Select(work => work.DisposeAsync().AsTask()));
+    }
+}

@@ -1,0 +1,400 @@
+using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Poolers;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Node;
+
+/// <summary>
+/// The state that the parts of an agent share under the native manager: the leader lease, and facts that are kept between rounds.
+/// </summary>
+internal sealed class NodeContext : AgentContext
+{
+    private readonly HealthWatch _consensus;
+    private readonly ClusterMembership _membership;
+    private readonly IDataDirectory _directory;
+    private readonly WriteProbe _writes;
+    private readonly Episode _storeTrouble;
+    private readonly ReplayForecast _replay = new();
+    private long _membersLogged;
+    private long _servedAt;
+    private string? _logged;
+    private ServerIntent _intent = new();
+
+    public NodeContext(
+        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
+        IClusterPeers peers, LongWork work,
+        HealthWatch consensus, ISoftwareWatchdog guard, TimeProvider time, ILogger logger, string version, string machine)
+        : base(self, membership.Config, server, store, time, logger, version, machine)
+    {
+        (_membership, _consensus, _directory, Peers) = (membership, consensus, directory, peers);
+        _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time) { OnRejected = Wake };
+        Records = new RecordAge(store, Config.Leader.Ttl, Time);
+        Notes = new LeadershipNotes(guard);
+        Promises = new FailsafePromises(Config, Notes, time);
+        FilePolicy = ClusterPolicy.Of(Config);
+        Others = [.. Config.Nodes.Select(n => n.Name).Where(name => name != self.Name)];
+        _servedAt = time.GetTimestamp();
+        (Work, Rejoin, _storeTrouble) = (work, new(time), new(time));
+        Guard = new WatchdogStarter(guard, logger);
+        Contacts = new PoolerConnections(store, peers, Config, time);
+        Silence = new LeaderSilence(time);
+        Lease = new LeaderLease(self.Name, new LeaderTiming(Config.Leader.Ttl), store, guard, time, logger)
+        {
+            Enforced = CrashRule.AnotherMayBePromoted(Config, self)
+        };
+    }
+
+    public IClusterPeers Peers { get; }
+
+    /// <summary>The connections to the poolers' controllers.</summary>
+    public PoolerConnections Contacts { get; }
+
+    public WatchdogStarter Guard { get; }
+
+    public LeaderLease Lease { get; }
+
+    public LeadershipNotes Notes { get; }
+
+    public FailsafePromises Promises { get; }
+
+    /// <summary>The names of the other nodes.</summary>
+    public IReadOnlyList<string> Others { get; }
+
+    /// <summary>The <see cref="ClusterPolicy"/> of this agent's file.</summary>
+    public IReadOnlyDictionary<string, string> FilePolicy { get; }
+
+    /// <summary>See <see cref="ClusterState.Policy"/>; as last read.</summary>
+    public IReadOnlyDictionary<string, string>? Policy { get; private set; }
+
+    /// <summary>The time since a probe last found that the server may be serving clients, or has recovery.signal.</summary>
+    public TimeSpan Downtime => Time.GetElapsedTime(_servedAt);
+
+    public LongWork Work { get; }
+
+    public NodeJobs Jobs => Work.Jobs;
+
+    /// <summary>True once this agent is about to be replaced, in the same process, by one with the new members.</summary>
+    public bool MembersHaveChanged => _membership.Changed.IsCompleted;
+
+    /// <summary>The history entries for this agent's automatic actions.</summary>
+    public NodeHistory History => Work.History;
+
+    /// <summary>How long the leader has been silent.</summary>
+    public LeaderSilence Silence { get; }
+
+    /// <summary>Whether the leader's records in etcd are current.</summary>
+    public RecordAge Records { get; }
+
+    public RejoinState Rejoin { get; }
+
+    /// <summary>True while the server's disk is full or read-only.</summary>
+    public bool DiskRejectsWrites => _writes.IsRejected;
+
+    public ServerIntent Intent => Volatile.Read(ref _intent);
+
+    /// <summary>True if the server was already running when the agent started; null before the first probe.</summary>
+    public bool? FoundRunning { get; private set; }
+
+    /// <summary>The cluster's identity, as last read; null if none is recorded.</summary>
+    public ClusterRecord? Cluster => Lineage.Cluster;
+
+    /// <summary>As of the last round, with the identity that the agent remembers.</summary>
+    public Lineage Lineage { get; private set; } = new(null, false);
+
+    public ServerStanding Standing => new(Self, Lineage, WaitsFor);
+
+    /// <summary>
+    /// Why the agent does not manage its server until the cluster is initialized; null if it does, or before the first round.
+    /// </summary>
+    public string? WaitsFor { get; private set; }
+
+    /// <summary>True once <see cref="NodeRelease"/> has finished, until the cluster is initialized again.</summary>
+    public bool IsReleased { get; private set; }
+
+    /// <summary>The latest report of another node while it was the leader; null if this agent has seen no other leader.</summary>
+    public NodeReport? LastLeaderReport { get; private set; }
+
+    /// <summary>The failover time in effect while this node is the leader.</summary>
+    public FailoverTime? FailoverTime { get; set; }
+
+    internal override ServingWatch Serving => Work.Serving;
+
+    /// <summary>The etcd state that the last round read; null before the first round.</summary>
+    public ClusterState? State { get; private set; }
+
+    public bool IsClusterSuspended => State?.IsSuspended == true;
+
+    public NodeDuty[] Duties { get; set; } = [];
+
+    /// <summary>The timestamp since which there has been no leader; 0 while there is one.</summary>
+    public long LeaderlessSince { get; private set; }
+
+    /// <summary>See <see cref="CrashRule.ElectionGracePeriod"/>.</summary>
+    public bool ElectionIsOverdue => LeaderlessSince != 0 && Time.GetElapsedTime(LeaderlessSince) > CrashRule.ElectionGracePeriod(Config);
+
+    /// <summary>Takes the cluster's identity and policy from a round's read of etcd.</summary>
+    public void Observe(ClusterState state, string? waitsFor)
+    {
+        var identity = state.IsReleased ? null : ClusterRecord.InForce(Cluster, state.Cluster);
+        if (Cluster?.IsForeign(identity?.SystemIdentifier) == true)
+        {
+            LastLeaderReport = null;
+            Rejoin.Reset();
+            Promises.ForgetLeaderPosition();
+        }
+
+        Lineage = Lineage.Of(state, Records.IsOutdated) with { Cluster = identity };
+        (State, WaitsFor, IsReleased) = (state, waitsFor, IsReleased && state.IsReleased);
+        ApplyPolicy(state.Policy);
+    }
+
+    public T Duty<T>() => Duties.OfType<T>().Single();
+
+    public async Task EachDutyAsync(Func<NodeDuty, Task> call)
+    {
+        foreach (var duty in Duties)
+        {
+            await call(duty);
+        }
+    }
+
+    public void RestartElectionWait() => LeaderlessSince = 0;
+
+    /// <param name="report">The leader's report, if another node is the leader.</param>
+    public void ObserveLeader(LeaderRecord? leader, NodeReport? report)
+    {
+        LastLeaderReport = report ?? LastLeaderReport;
+        LeaderlessSince = leader is not null ? 0 : LeaderlessSince == 0 ? Time.GetTimestamp() : LeaderlessSince;
+    }
+
+    /// <summary>Takes a round's probe.</summary>
+    public void ObserveServer(PostgresStatus status, bool hasJob)
+    {
+        FoundRunning ??= status.PostmasterPid != 0;
+        Rejoin.Observe(status, hasJob, LastLeaderReport?.Postgres);
+    }
+
+    public void NoteLeaseReleased() => LeaderlessSince = Time.GetTimestamp();
+
+    public void NoteClusterReleased() => IsReleased = true;
+
+    public void ApplyPolicy(IReadOnlyDictionary<string, string>? policy) =>
+        (Policy, Config) = (policy, ClusterPolicy.Apply(policy, _membership.Config));
+
+    public Task<ClusterState> ReadStateAsync(CancellationToken cancellationToken) => ReadStateAsync([], cancellationToken);
+
+    /// <summary>Reads etcd. If it has reverted, the policy and the identity are those that the agent remembers.</summary>
+    public async Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken)
+    {
+        // Taken before the read, because a read that was overtaken by a change of the identity is not a reverted one.
+        var known = Cluster;
+        var state = (await Records.ReadAsync(() => ClusterState.ReadAsync(Store, Config, moreKeys, cancellationToken))).WithIdentity(known);
+        return Records.IsOutdated ? state.WithPolicy(Policy) : state;
+    }
+
+    public async Task<(PostgresStatus Server, ClusterState State)> ProbeAndReadAsync(CancellationToken cancellationToken)
+    {
+        var (probe, read) = (Server.ProbeAsync(cancellationToken), ReadStateAsync(cancellationToken));
+        await Task.WhenAll(probe, read);
+        return (await probe, await read);
+    }
+
+    /// <summary>Applies one transition atomically, because a lost lease stops the server without acquiring the gate.</summary>
+    public void Intend(Func<ServerIntent, ServerIntent> move) => ImmutableInterlocked.Update(ref _intent, move);
+
+    /// <summary>
+    /// Prevents other programs from starting the stopped server as a primary. An error is only logged, because a broken disk must not
+    /// prevent a failover.
+    /// </summary>
+    public async Task MarkDeposedAsync()
+    {
+        string? error;
+        try
+        {
+            error = await _directory.TryMarkDeposedAsync().WaitAsync(new LeaderTiming(Config.Leader.Ttl).CleanStopTimeout, Time);
+        }
+        catch (TimeoutException)
+        {
+            error = "the write timed out";
+        }
+
+        if (error is not null)
+        {
+            NodeLog.NotMarkedDeposed(Logger, Self.DataDirectory, error);
+        }
+    }
+
+    /// <summary>Repoints a running standby. One that ignores the reload is restarted; if that fails, a later round starts it.</summary>
+    public async Task RepointAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Server.Replication.FollowAsync(upstream, cancellationToken);
+        }
+        catch (PgClusterException)
+        {
+            var isDown = (await Server.ProbeAsync(cancellationToken)).PostmasterPid == 0;
+            Intend(i => isDown ? i.Stop() : i);
+            throw;
+        }
+    }
+
+    /// <summary>Logs an error. An error of this node's server also stays in the node's report until the server runs.</summary>
+    public void Failed(PgClusterException error)
+    {
+        LogFailure(error);
+        if (error.Reason == Reason.PostgresUnavailable && error.Target == Self.Name)
+        {
+            Rejoin.Fail(InOneLine(error.Message), error.Remedy);
+        }
+    }
+
+    /// <summary>Logs a message, unless it is the same as in the previous call.</summary>
+    public void LogOnce(Action<ILogger, string> log, string what)
+    {
+        if (Interlocked.Exchange(ref _logged, what) != what)
+        {
+            log(Logger, what);
+        }
+    }
+
+    public override void LogFailure(PgClusterException error)
+    {
+        if (error.Reason is not (Reason.StoreUnavailable or Reason.NoQuorum) || _storeTrouble.IsNews())
+        {
+            NodeLog.RoundFailed(Logger, error.Reason, error.Message);
+        }
+    }
+
+    public override void LogUnexpectedError(Exception error) => NodeLog.Defect(Logger, error);
+
+    public override NodeReport Describe(PostgresStatus status) => Duties.Aggregate(DescribeCore(status), (report, duty) => duty.AddTo(report));
+
+    private NodeReport DescribeCore(PostgresStatus status) => base.Describe(Standing.Describe(status, Rejoin.LastFailure)) with
+    {
+        FoundRunning = FoundRunning == true,
+        IsReleased = IsReleased ? true : null,
+        MembersRevision = _membership.Revision,
+        RecordsAreOutdated = Records.IsOutdated ? true : null,
+        CannotLead = Guard.Obstacle ?? _writes.Fault ?? status.SessionFault,
+        ServingFaults = Serving.Faults,
+        LastFailure = Rejoin.LastFailure,
+        FailureRemedy = Standing.Reservation?.Remedy ?? Rejoin.Remedy,
+        ReplaySeconds = _replay.SecondsLeft(status),
+        IsPromised = Promises.IsPromised ? true : null,
+        LeaderPosition = Promises.LeaderPosition,
+        FilePolicy = FilePolicy,
+        FailoverTime = Lease is { IsHeld: true, Enforced: true } ? FailoverTime : null,
+        Job = Jobs.Current?.Info,
+    };
+
+    /// <summary>True if the cluster still has the members that this agent started with.</summary>
+    public bool IsCurrent(Members members)
+    {
+        if (Interlocked.Exchange(ref _membersLogged, members.Revision) != members.Revision)
+        {
+            foreach (var (name, why) in _membership.Refused(members))
+            {
+                NodeLog.MemberRefused(Logger, name, why);
+            }
+        }
+
+        return _membership.IsCurrent(members);
+    }
+
+    /// <summary>The state that is passed on when the agent is reloaded or handed off.</summary>
+    public NodeMemory Memory => Duties.Aggregate(
+        Promises.AddTo(Records.AddTo(
+            new(Intent.Starting, Intent.StoppedByAgent, FoundRunning, Cluster, LeaderlessSince, Rejoin.StrandedSince) { Policy = Policy })),
+        (memory, duty) => duty.AddTo(memory));
+
+    public void ContinueFrom(NodeMemory? memory)
+    {
+        Notes.Load(isRestart: memory is null);
+        Promises.ContinueFrom(memory);
+        if (memory is not null)
+        {
+            (_intent, FoundRunning, Lineage, LeaderlessSince) =
+                (Intent.Inherit(memory), memory.FoundRunning, Lineage with { Cluster = memory.Cluster }, memory.LeaderlessSince);
+            Rejoin.ContinueFrom(memory);
+            Records.ContinueFrom(memory);
+            Array.ForEach(Duties, duty => duty.ContinueFrom(memory));
+            ApplyPolicy(memory.Policy);
+        }
+    }
+
+    /// <summary>A primary without the lease is about to be stopped, or to acquire it.</summary>
+    private protected override bool IsManaging(PostgresStatus status) => Cluster?.IsForeign(status.SystemIdentifier) == false
+        && (Lease.IsHeld || status is not { Role: NodeRole.Primary, State: NodeState.Running });
+
+    /// <summary>Treats a primary that cannot write or start sessions as unable to serve clients, even if it responds.</summary>
+    private protected override PostgresStatus Complete(PostgresStatus status)
+    {
+        _writes.Follow(status);
+        _replay.Observe(status, Time.GetElapsedTime(0));
+        status = status is { Role: NodeRole.Primary, State: NodeState.Running or NodeState.Unknown, PostmasterPid: > 0 }
+            && (_writes.Fault ?? status.SessionFault) is { } fault
+            ? status with { State = NodeState.Unknown, RefusesAgent = false, Evidence = fault }
+            : status;
+        _servedAt = status is { State: NodeState.Running or NodeState.NotStreaming } or { RefusesAgent: true } or { Restoring: true }
+            ? Time.GetTimestamp()
+            : _servedAt;
+        return status;
+    }
+
+    /// <summary>The first line of a message. If that line only introduces a program's output, the last line is appended.</summary>
+    public static string InOneLine(string message)
+    {
+        var lines = message.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+        return lines.Length > 1 && lines[0].EndsWith(':') ? $"{lines[0]} {lines[^1]}" : lines.FirstOrDefault("");
+    }
+
+    /// <summary>The observers' verdict on a node; null when there is none.</summary>
+    public bool? IsHealthy(string node) => _consensus.Now().Of(node).State switch
+    {
+        HealthState.Healthy => true,
+        HealthState.Unhealthy => false,
+        _ => null,
+    };
+
+    /// <summary>True if too many observers failed to reach this node in their latest probes, and automatic failover is on.</summary>
+    public bool IsCutOff()
+    {
+        var verdict = _consensus.Now().Of(Self.Name);
+        var failed = verdict.Votes.Count(vote => vote.Fresh && !(vote.AgentAnswers && vote.PostgresAnswers));
+        return Lease.Enforced && failed > 0 && verdict.Votes.Count - failed < verdict.Needed;
+    }
+
+    /// <summary>A node's latest report; null if it has none, or the report's lease has expired.</summary>
+    public async Task<NodeReport?> ReportOfAsync(string name, CancellationToken cancellationToken) =>
+        await Store.GetAsync(StoreKeys.Nodes + name, cancellationToken) is { } entry ? NodeReport.FromJson(entry.Value) : null;
+
+    /// <summary>Reads the reports of all nodes. Only a cluster with cascading standbys or clone_from needs them.</summary>
+    public async Task<CascadeRule> ReadCascadeAsync(string leader, CancellationToken cancellationToken) =>
+        new(Config, leader, await Store.GetReportsAsync(cancellationToken));
+
+    /// <summary>The replication address of a configured node.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
+    public UpstreamAddress UpstreamOf(string name)
+    {
+        var node = Config.Nodes.FirstOrDefault(n => n.Name == name)
+            ?? throw new PgClusterException(
+                Reason.NodeNotFound, $"the leader {name} is not in the configuration of this node") { Target = name };
+        return new UpstreamAddress(node.Name, node.Host, node.Port);
+    }
+
+    /// <summary>The leader's replication address, with the slot that the leader keeps for this node.</summary>
+    public UpstreamAddress LeaderOf(NodeSituation situation) => UpstreamOf(situation.Leader!.Node) with
+    {
+        Slot = SlotRule.ToStreamThrough(Config, Self.Name, situation.Server, situation.LeaderSlots),
+    };
+
+    /// <summary>The address as host:port, in the form in which a standby's status reports its upstream.</summary>
+    public static string TextOf(UpstreamAddress upstream) =>
+        string.Create(CultureInfo.InvariantCulture, $"{upstream.Host}:{upstream.Port}");
+}

@@ -1,0 +1,236 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Node;
+
+/// <summary>
+/// The agent of one node under the native manager. It wires up the components, runs the etcd watches and each <see cref="NodeRound"/>, and
+/// shuts them down.
+/// </summary>
+internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
+{
+    // How long a dead primary's listening sockets are held open if a pooler cannot be paused. After that, the port is free for an operator
+    // who starts the server manually.
+    private static readonly TimeSpan MaxSocketHold = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly NodeContext _node;
+    private readonly StandbyLease _standbyLease;
+    private readonly LeaseGrant _grant;
+    private readonly TermContinuation _continuation;
+    private readonly LeaseRevocation _revocation;
+    private readonly AutomaticFailover _failover;
+    private readonly SituationTracker _situation;
+    private readonly LeaderWatch _leaderWatch;
+    private readonly NodeRound _round;
+    private readonly RoleWatch _roleWatch = new();
+    private readonly RoleLoop _roles;
+    private readonly CancellationTokenSource _stopping = new();
+    private Task _rounds = Task.CompletedTask;
+
+    /// <summary>
+    /// Creates the agent of <paramref name="self"/>. <paramref name="guard"/> kills the server if this process cannot stop it.
+    /// <paramref name="hook"/> runs after every round of the role loop. The caller owns <paramref name="work"/>.
+    /// </summary>
+    public NodeSupervisor(
+        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store,
+        IClusterPeers peers,
+        HealthWatch consensus, ISoftwareWatchdog guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine,
+        IRoleHook? hook = null, LongWork? work = null)
+    {
+        var config = membership.Config;
+        _node = new NodeContext(
+            self, membership, server, directory, store, peers, work ?? new(), consensus, guard, time, logger, version, machine);
+        _roles = new RoleLoop(_node, _roleWatch, hook);
+        var synchronous = new SynchronousStandbyLoop(_node, _roleWatch.IsVoter, time, logger);
+        var (check, fitness, rejoin) = (new PrimaryStartCheck(_node, directory), new LeaderFitness(_node), new NodeRejoin(_node));
+        var stepDown = new NodeStepDown(_node);
+        var start = new ServerStart(_node, stepDown);
+        var (voter, failsafe) = (new NodeVoter(_node), new NodeFailsafe(_node));
+        var acquisition = new LeaseAcquisition(_node, stepDown);
+        var election = new NodeElection(_node, voter);
+        var leader = new NodeLeader(_node, acquisition, synchronous, check, stepDown, start);
+        var recovery = new PrimaryRecovery(_node, leader, stepDown, start, check);
+        var promotion = new NodePromotion(_node, acquisition, leader, election, stepDown, synchronous);
+        _node.Lease.RequestConfirmation = failsafe.RequestAsync;
+        _standbyLease = new StandbyLease(_node, leader, guard, logger);
+        _grant = new LeaseGrant(config.Leader.Ttl, _node.Notes, time);
+        _continuation = new TermContinuation(_node, failsafe, _standbyLease, guard);
+        _revocation = new LeaseRevocation(_node, _grant, logger);
+        _failover = new AutomaticFailover(_node, stepDown, start, recovery, election, promotion);
+        _situation = new SituationTracker(_node, fitness, _standbyLease, _failover);
+        _leaderWatch = new LeaderWatch(_node, voter);
+        Commands = new NodeCommands(_node, leader, start, voter, promotion, failsafe, rejoin, _roles, _stopping.Token);
+        _node.Duties = [.. FeatureList.All.Select(feature => feature.CreateDuty(_node, stepDown, start)).OfType<NodeDuty>()];
+        _node.Work.Attach(_node);
+        var actions = new NodeActions(
+            _node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
+        _round = new NodeRound(_node, _situation, actions, _failover, _leaderWatch, start, new ReadOnlyFallback(_node, stepDown));
+    }
+
+    public override NodeCommands Commands { get; }
+
+    public ILeaseGrantor Grantor => _grant;
+
+    public override IReadOnlyList<NodeDuty> Duties => _node.Duties;
+
+    /// <summary>The state for the next agent. It is final once this agent has stopped.</summary>
+    public NodeMemory Memory => _node.Memory with { Grant = _grant.Irrevocable };
+
+    public bool IsClusterSuspended => _node.IsClusterSuspended;
+
+    public NodeShutdown Shutdown => new(_node, _failover);
+
+    public override LastLeader? LastLeader => _node.State?.LastLeader;
+
+    private protected override AgentContext Node => _node;
+
+    private protected override TimeSpan UntilNextRound
+    {
+        get
+        {
+            var regular = _node is { Intent.Starting: true, FoundRunning: false }
+                ? TimeSpan.FromMilliseconds(200)
+                : _node.Time.AlignToTick(_node.Config.Agent.ProbeInterval);
+            return _situation.NextSilence is { } next && next > TimeSpan.Zero && next < regular ? next : regular;
+        }
+    }
+
+    /// <summary>
+    /// Restores the previous agent's state; null for none. Call it after that agent has stopped, and before <see cref="RunAsync"/>.
+    /// </summary>
+    public void ContinueFrom(NodeMemory? memory)
+    {
+        _node.ContinueFrom(memory);
+        _grant.MakeIrrevocable(memory?.Grant ?? _node.Notes.Current.Grant);
+    }
+
+    /// <summary>Runs until cancelled. The server is left as it is.</summary>
+    public override async Task RunAsync(CancellationToken cancellationToken)
+    {
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
+        var token = linked.Token;
+        var watching = _node.Loops.RunAsync(
+            [
+                Node.Watch(StoreKeys.Leader, seen => _leaderWatch.OnLeaderKey(seen, token)),
+                Node.Watch(_node.Keys.Primary, _leaderWatch.OnPrimaryKey),
+                Node.Watch(StoreKeys.Cluster, _ => _node.Wake()),
+                Node.Watch(StoreKeys.Members, _ => _situation.MembersChanged(), isPrefix: true),
+                Node.Watch(StoreKeys.Roles, _roleWatch.Apply),
+
+                // Record heartbeats as they arrive. A round would see them late.
+                Node.Watch(StoreKeys.LeaderHeartbeat, seen => OnHeartbeat(seen.After?.ModRevision ?? 0)),
+                ("standby lease", _standbyLease.RunAsync), ("lease revocation", _revocation.RunAsync),
+                ("backend crashes", WatchBackendsAsync), ("postmaster exit", WatchProcessAsync),
+                ("pooler connections", _node.Contacts.RunAsync), ("roles", _roles.RunAsync),
+                ("application trial", stop => _node.Serving.RunAsync(_node, stop)),
+                .. _node.Duties.SelectMany(duty => duty.Loops),
+            ],
+            token);
+
+        // Assigned before the first round, because rounds can complete synchronously while another thread disposes the agent.
+        var rounds = new TaskCompletionSource<Task>();
+        _rounds = rounds.Task.Unwrap();
+        rounds.SetResult(ContinueAndRunRoundsAsync(token));
+        await _rounds;
+        await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _grant.MakeIrrevocable();
+        await _node.Work.DetachAsync();
+    }
+
+    /// <summary>
+    /// Returns when this agent has completed a round and has no unfinished work. A successor can then replace it without losing anything,
+    /// including the leader lease, which the successor reacquires.
+    /// </summary>
+    public override async Task WaitUntilIdleAsync(CancellationToken cancellationToken)
+    {
+        while (!_round.HasActed || !_node.Lease.CanHandOff || _node.Intent.StoppedFor is not null || !_failover.IsAtRest
+            || _node.Work.PreventsHandoff || !_standbyLease.TryWithdrawForHandoff())
+        {
+            await Task.Delay(PollInterval, _node.Time, cancellationToken);
+        }
+    }
+
+    /// <summary>Called when the agent is asked to stop. If all hosts shut down, etcd may be gone by the time that it does.</summary>
+    public void RetireStandbyLease() => _standbyLease.Retire();
+
+    /// <summary>
+    /// See <see cref="LeaderLease.ExpectSuccessor"/>. Call it after <see cref="RunAsync"/> has returned, and before the next agent can
+    /// start.
+    /// </summary>
+    public void ExpectSuccessor() => _node.Lease.ExpectSuccessor();
+
+    /// <summary>See <see cref="LeaderLease.RenewUntilReplacedAsync"/>.</summary>
+    public Task RenewUntilReplacedAsync() => _node.Lease.RenewUntilReplacedAsync();
+
+    /// <summary>
+    /// Deletes the node's report from etcd. The server is left as it is, and a leader remains the leader until its lease expires.
+    /// </summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await Task.WhenAll(_rounds, _node.Work.DetachAsync(), Commands.ReturnTimer, _failover.Unfinished, _leaderWatch.Unfinished)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _node.Lease.DisposeAsync();
+        await _node.Report.DisposeAsync();
+        _stopping.Dispose();
+        _roles.Dispose();
+        _node.Dispose();
+    }
+
+    private protected override Task ReconcileAsync(CancellationToken cancellationToken) => _round.RunAsync(cancellationToken);
+
+    private async Task ContinueAndRunRoundsAsync(CancellationToken cancellationToken)
+    {
+        await _continuation.RunAsync(cancellationToken);
+        await RunRoundsAsync(cancellationToken);
+    }
+
+    private void OnHeartbeat(long revision)
+    {
+        _node.Silence.Heard(revision);
+        _grant.OnHeartbeat(revision);
+    }
+
+    private async Task WatchProcessAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            if (_node.Status is { PostmasterPid: > 0 and var postmaster })
+            {
+                // The order matters: the awaited postmaster must never be newer than the one whose sockets are held.
+                var exit = _node.Server.Process.WaitForExitAsync(cancellationToken);
+                using var listeners = _node.Server.Process.HoldListeners();
+                await exit;
+
+                var paused = _failover.OnPostmasterExit(postmaster);
+                _node.Wake();
+
+                // Keep the sockets open until the poolers are paused. A pooler whose connection is refused before that rejects its own
+                // clients.
+                await paused.WaitAsync(MaxSocketHold, _node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken);
+        }
+    }
+
+    /// <summary>The crash of a backend leaves the postmaster running, so only a probe shows it. This starts that probe at once.</summary>
+    private async Task WatchBackendsAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            if (_node.Status is { Role: NodeRole.Primary, State: NodeState.Running }
+                && await _node.Server.Process.WaitForBackendCrashAsync(cancellationToken) && _node.Intent.StoppedFor is null)
+            {
+                _node.Wake();
+            }
+
+            await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+namespace PgCluster.Engine.Node;
+
+/// <summary>
+/// Detects that etcd has reverted to an older state, and tracks how long its record of the last leader cannot be trusted.
+/// </summary>
+internal sealed class RecordAge(IClusterStore store, TimeSpan leaderTtl, TimeProvider time)
+{
+    private readonly Lock _sync = new();
+    private int _reversions;
+    private int _generation = store.Generation;
+    private long? _outdatedRevision;
+    private long _readAt = time.GetTimestamp();
+    private bool _hadGap;
+
+    /// <summary>True from when etcd reverted until a leader has served clients and updated its record.</summary>
+    public bool IsOutdated => _outdatedRevision is not null || Generation != _generation;
+
+    /// <summary>How often etcd has reverted, as far as its revision or its record of the last leader shows.</summary>
+    public int Generation => store.Generation + _reversions;
+
+    /// <summary>The latest version of the last leader's record that was read, without its value; null before the first.</summary>
+    public StoreEntry? Latest { get; private set; }
+
+    /// <summary>
+    /// True if this agent has not read etcd for a whole lease at some time since it last served as the leader. It may then have missed
+    /// both a failover and a restore of etcd that erased it.
+    /// </summary>
+    public bool MayHaveMissedRevert => _hadGap || time.GetElapsedTime(_readAt) > leaderTtl;
+
+    public NodeMemory AddTo(NodeMemory memory) => memory with { LatestRecord = Latest, RecordsAreOutdated = IsOutdated };
+
+    public void ContinueFrom(NodeMemory memory) => (Latest, _reversions) = (memory.LatestRecord, memory.RecordsAreOutdated ? 1 : 0);
+
+    /// <summary>
+    /// Reads etcd, and compares the last leader's record with the one that was read before. A restore may raise etcd's revision
+    /// (--bump-revision), but it cannot raise the version of a key, which counts its writes.
+    /// </summary>
+    public async Task<ClusterState> ReadAsync(Func<Task<ClusterState>> read)
+    {
+        var (reversions, before) = (_reversions, Latest);
+        var state = await read();
+        lock (_sync)
+        {
+            if (reversions == _reversions && state[StoreKeys.LastLeader] is { } record)
+            {
+                var wentBack = before is not null && Precedes(record, before);
+                _reversions += wentBack ? 1 : 0;
+                Latest = wentBack || Latest is null || Precedes(Latest, record) ? record with { Value = "" } : Latest;
+            }
+        }
+
+        return state;
+
+        static bool Precedes(StoreEntry one, StoreEntry other) =>
+            one.ModRevision != other.ModRevision && (one.CreateRevision, one.Version).CompareTo((other.CreateRevision, other.Version)) <= 0;
+    }
+
+    public void NoteServing() => _hadGap = false;
+
+    /// <summary>Processes a round's etcd state. Returns true in the first round after etcd has reverted.</summary>
+    public bool Follow(ClusterState state, int generation)
+    {
+        (_hadGap, _readAt) = (MayHaveMissedRevert, time.GetTimestamp());
+        var record = state[StoreKeys.LastLeader];
+        var wentBack = generation != _generation;
+
+        // Acquiring or releasing the lease also rewrites the record, but with the outdated values, so that does not count.
+        var isRenewed = record?.ModRevision > _outdatedRevision && record.ModRevision > state[StoreKeys.Leader]?.ModRevision;
+        (_outdatedRevision, _generation) = (wentBack ? record?.ModRevision ?? 0 : isRenewed ? null : _outdatedRevision, generation);
+        return wentBack;
+    }
+}

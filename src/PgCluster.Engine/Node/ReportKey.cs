@@ -1,0 +1,67 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.Node;
+
+/// <summary>A node's report in etcd. It is bound to a lease of the node's agent, and only one agent may write it.</summary>
+/// <param name="place">This agent's machine and data directory, as its reports state them.</param>
+/// <param name="timeToLive">How long the report outlives the agent.</param>
+internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store) : IAsyncDisposable
+{
+    private readonly KeptLease _lease = new(store, timeToLive);
+    private (IStoreLease Lease, string Content, DateTimeOffset At)? _written;
+
+    /// <summary>True while the lease is alive, which shows that etcd responds.</summary>
+    public bool IsAlive => _lease.IsAlive;
+
+    /// <summary>
+    /// Writes a report, under a new lease if the last one has expired. An unchanged report is written only twice per lease length, because
+    /// etcd keeps every revision.
+    /// </summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: another agent uses this node name.</exception>
+    public async Task PutAsync(NodeReport report, CancellationToken cancellationToken)
+    {
+        if (!IsAlive)
+        {
+            await _lease.EndAsync();
+            await RefuseSecondAgentAsync(cancellationToken);
+        }
+
+        var lease = await _lease.GetAsync(cancellationToken);
+        var content = (report with { ObservedAt = default }).ToJson();
+        if (_written is { } last && (last.Lease, last.Content) == (lease, content)
+            && (report.ObservedAt - last.At).Duration() < timeToLive / 2)
+        {
+            return;
+        }
+
+        _written = null;
+        await store.PutAsync(StoreKeys.Nodes + node, report.ToJson(), lease, cancellationToken);
+        _written = (lease, content, report.ObservedAt);
+    }
+
+    /// <summary>The write of a report, for use in the caller's transaction.</summary>
+    public StoreOperation Put(NodeReport report)
+    {
+        _written = null;
+        return new StoreOperation.Put(StoreKeys.Nodes + node, report.ToJson(), _lease.Current);
+    }
+
+    /// <summary>Deletes the report.</summary>
+    public ValueTask DisposeAsync() => _lease.EndAsync();
+
+    private async Task RefuseSecondAgentAsync(CancellationToken cancellationToken)
+    {
+        var entry = await store.GetAsync(StoreKeys.Nodes + node, cancellationToken);
+        if (entry is not null && NodeReport.FromJson(entry.Value) is { Place: { } other } && other != place)
+        {
+            throw new PgClusterException(
+                Reason.InvalidConfiguration,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"another agent is already running as node {node} at {other} (this agent is at {place}); "
+                    + $"give each agent its own node name, "
+                    + $"or wait {timeToLive.TotalSeconds:0.###} s if the other agent has just stopped"))
+            { Target = node };
+        }
+    }
+}

@@ -1,0 +1,196 @@
+using PgCluster.Engine.Leadership;
+
+namespace PgCluster.Engine.Node;
+
+/// <summary>
+/// Decides what an agent does without an operator.
+/// <list type="bullet">
+/// <item>Only the holder of the leader lease runs as a primary. It acquires the lease before its server may accept writes.</item>
+/// <item>A standby streams only from the leader.</item>
+/// <item>A server that an operator stopped stays down until the agent is restarted.</item>
+/// <item>The agent does not touch a server of another cluster, or any server before the cluster is initialized.</item>
+/// </list>
+/// </summary>
+internal static class NodeRule
+{
+    public static NodeAction Decide(NodeSituation s) => s switch
+    {
+        { Job: null } => UnlessKeptStopped(s, WithoutJob(s)),
+        _ when WhyJobIsObsolete(s) is not null => NodeAction.CancelJob,
+        _ when s.Job.OnlyStarts() => DuringStart(WithoutJob(s)),
+
+        // The job owns the data directory, so a probe may show any state. Only a second primary needs immediate action.
+        { IsForeign: false, IsSuperseded: true, Server: { Role: NodeRole.Primary, State: NodeState.Running } } => NodeAction.Fence,
+        _ => NodeAction.None,
+    };
+
+    /// <summary>
+    /// The reason why the running job is obsolete; null when it is not. Without a leader, a job continues unless the server can hold an
+    /// election, because its upstream may become the leader again.
+    /// </summary>
+    public static string? WhyJobIsObsolete(NodeSituation s) => s switch
+    {
+        { Step.Action: NodeAction.CancelJob } => s.Step.Detail,
+        { Job: null or { Upstream: null } } => null,
+        { Leader: { } leader } => leader.Node == s.Job.Upstream ? null : $"{leader.Node} is now the leader",
+        { Server: { Role: NodeRole.Standby, State: NodeState.NotStreaming } } => "there is no leader, and this standby can be elected",
+        _ => null,
+    };
+
+    /// <summary>Decides from the last probe alone, without waiting for the next round.</summary>
+    /// <param name="address">Host and port of the leader's server.</param>
+    /// <param name="server">The last probe; null before the first.</param>
+    public static LeaderReaction OnNewLeader(
+        string self, string leader, string address, PostgresStatus? server, bool holdsLease, NodeJob? job) => server switch
+    {
+        _ when leader == self => holdsLease ? LeaderReaction.None : LeaderReaction.Round,
+        _ when job?.OnlyStarts() == false => LeaderReaction.Round,
+        { Role: NodeRole.Standby, State: NodeState.NotStreaming } => LeaderReaction.Follow,
+        { Deposed: true, PostmasterPid: 0 } => LeaderReaction.None,
+        _ => server?.UpstreamAddress == address ? LeaderReaction.None : LeaderReaction.Round,
+    };
+
+    /// <summary>True when a primary has crashed. After the crash of a backend the postmaster stays, and runs crash recovery.</summary>
+    /// <param name="servingPostmaster">The postmaster that last served clients.</param>
+    public static bool HasCrashed(PostgresStatus server, int servingPostmaster) => server.Role == NodeRole.Primary
+        && (server.State == NodeState.Crashed
+            || (server is { State: NodeState.Starting, ShuttingDown: false } && server.PostmasterPid == servingPostmaster));
+
+    /// <summary>
+    /// A standby may serve reads while etcd is unreachable. A primary starts only when etcd confirms that it is still the primary.
+    /// </summary>
+    public static bool StartsWithoutStore(PostgresStatus? server, ClusterRecord? cluster) =>
+        server is { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby, Restoring: false, HalfRewound: false }
+        && cluster?.IsForeign(server.SystemIdentifier) != true;
+
+    /// <summary>
+    /// True when a stopped primary needs standby.signal before <paramref name="action"/>. Without automatic failover, an operator may
+    /// restart the primary manually until another node is the leader.
+    /// </summary>
+    /// <param name="anotherMayTakeOver">See <see cref="Engine.Leadership.LeaderLease.Enforced"/>.</param>
+    public static bool IsDeposed(NodeSituation s, NodeAction action, bool anotherMayTakeOver) =>
+        s is
+        {
+            Job: null, IsInitialized: true, IsForeign: false,
+            Server: { Role: NodeRole.Primary, PostmasterPid: 0, Data: DataDirectoryState.Cluster }
+        }
+        && (s.IsSuperseded || s.IsBeingFenced
+            || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
+
+    private static NodeAction UnlessKeptStopped(NodeSituation s, NodeAction action) =>
+        s is { IsKeptStopped: true, Server.PostmasterPid: 0 } && action is NodeAction.Start or NodeAction.Rejoin ? NodeAction.None : action;
+
+    private static NodeAction WithoutJob(NodeSituation s) => s switch
+    {
+        { IsBeingReleased: true } => NodeAction.Release,
+        { Step: { } step } => step.Action,
+        { IsForeign: true } => NodeAction.LeaveAlone,
+        { IsInitialized: false, MayInitialize: false } => NodeAction.Wait,
+        { Server.Restoring: true } => InManualRecovery(s),
+        { Server: { Deposed: true, PostmasterPid: > 0 } } => NodeAction.StopDeposed,
+        { HoldsLease: true, Server: { State: NodeState.Starting or NodeState.Unknown } or { Role: NodeRole.Standby } }
+            when UnresponsiveLeader(s) is { } action => action,
+        { Server.Data: DataDirectoryState.Empty } => Empty(s),
+        _ => OfThisCluster(s),
+    };
+
+    /// <summary>A starting server appears stopped until its postmaster exists. It may still have to be stopped or replaced.</summary>
+    private static NodeAction DuringStart(NodeAction action) =>
+        action is NodeAction.Start or NodeAction.StartRecovery or NodeAction.Recover or NodeAction.LeadAgain or NodeAction.ReleaseLeadership
+            or NodeAction.Rejoin or NodeAction.Settle or NodeAction.ChangeFiles
+            ? NodeAction.None
+            : action;
+
+    private static NodeAction OfThisCluster(NodeSituation s) => s.Server switch
+    {
+        { State: NodeState.Running, Role: NodeRole.Primary } => RunningPrimary(s),
+        { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Primary } => PrimaryThatIsDown(s),
+        { State: NodeState.Running or NodeState.NotStreaming, Role: NodeRole.Standby } => RunningStandby(s),
+        { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby } => StandbyThatIsDown(s),
+        { State: NodeState.Starting or NodeState.Unknown, Role: NodeRole.Primary, PostmasterPid: > 0 } => UnresponsivePrimary(s),
+        _ => NodeAction.None,
+    };
+
+    /// <summary>
+    /// The last leader keeps the lease during its recovery. Otherwise the standbys would elect a leader and undo it.
+    /// </summary>
+    private static NodeAction InManualRecovery(NodeSituation s) =>
+        s.HoldsLease ? (s.StoppedByAgent && s.Server.PostmasterPid == 0 ? NodeAction.StartRecovery : NodeAction.None)
+        : s.LastLeader?.Node == s.Self && (s.Leader?.Node ?? s.Self) == s.Self ? NodeAction.Lead
+        : NodeAction.None;
+
+    private static NodeAction? UnresponsiveLeader(NodeSituation s) => s.IsBeingFenced ? NodeAction.StepAside : WhenUnfit(s);
+
+    private static NodeAction? WhenUnfit(NodeSituation s) =>
+        s.Unfit is null || s.Mode == FailoverMode.Manual || s.Suspended ? null
+        : s.Mode == FailoverMode.Advice ? NodeAction.Advise
+        : NodeAction.StepAside;
+
+    /// <summary>
+    /// This server may accept writes at any moment. An agent that restarts during a long recovery acquires the lease again.
+    /// </summary>
+    private static NodeAction UnresponsivePrimary(NodeSituation s) =>
+        s.Leader is not { } leader ? NodeAction.None
+        : leader.Node != s.Self ? NodeAction.Fence
+        : s.HoldsLease ? NodeAction.None
+        : NodeAction.Lead;
+
+    private static NodeAction Empty(NodeSituation s) =>
+        s.LeaderIsPrimary && !s.OperationRuns && !s.Suspended ? NodeAction.Rejoin : NodeAction.None;
+
+    private static NodeAction RunningPrimary(NodeSituation s) => s switch
+    {
+        { IsSuperseded: true } => NodeAction.Fence,
+        _ when PrimaryStartRule.HasGoneBack(s.Self, s.Server, s.LastLeader) => NodeAction.FenceOutdated,
+        { HoldsLease: false } or { LeaseDependsOnPromises: true } or { Leader: null } => NodeAction.Lead,
+        _ when s.PublishedNode != s.Self => NodeAction.Publish,
+        { Locked: true } => NodeAction.None,
+        _ => WhenUnfit(s) ?? (IsFailingOver(s) ? NodeAction.Abandon : NodeAction.None),
+    };
+
+    private static bool IsFailingOver(NodeSituation s) => s.Decision is { State: DecisionState.Running } && s.Decision.From == s.Self;
+
+    /// <summary>A server that an operator stopped stays down.</summary>
+    private static bool MayStart(NodeSituation s) => s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended);
+
+    private static NodeAction PrimaryThatIsDown(NodeSituation s) => s switch
+    {
+        { IsSuperseded: true } => MayStart(s) && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.None,
+        { Starting: true } when IsFailingOver(s) => NodeAction.Settle,
+        _ when !MayStart(s) => s is { HoldsLease: true, Suspended: false } ? NodeAction.ReleaseLeadership : NodeAction.None,
+        { HoldsLease: true } => NodeAction.Recover,
+        { IsBeingFenced: true } => NodeAction.None,
+        { Leader: not null } => NodeAction.Recover,
+        { Starting: true } or { ElectionIsOverdue: true } => NodeAction.LeadAgain,
+        _ => NodeAction.None,
+    };
+
+    private static NodeAction RunningStandby(NodeSituation s) => s.Leader switch
+    {
+        { } leader when leader.Node == s.Self =>
+            IsAsElected(s, leader) ? NodeAction.FinishPromotion : s.HoldsLease ? NodeAction.ReleaseLeadership : NodeAction.None,
+        { } =>
+            !s.LeaderStreams || s.OperationRuns ? NodeAction.None : s.Stranded && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.Follow,
+        null => s.Mode == FailoverMode.Manual || s.Suspended || s.Promised || s.LastLeader is null || s.OperationFences ? NodeAction.None
+            : s.Mode == FailoverMode.Advice ? NodeAction.Advise
+
+            // Each vote would disconnect a standby from a working primary whose commits may wait for it.
+            : s.AwaitsLastLeader ? NodeAction.None
+            : NodeAction.Elect,
+    };
+
+    /// <summary>
+    /// etcd or the disk may have been reverted. The leader key proves an election only for a timeline that this server has not begun yet,
+    /// and only while the server has the WAL and the synchronous standbys with which it won.
+    /// </summary>
+    private static bool IsAsElected(NodeSituation s, LeaderRecord leader) =>
+        leader.Timeline > s.Server.Timeline && s.LastLeader?.Flushed is null && !(s.Server.Lsn < s.LastLeader?.Lsn)
+        && s.OwnPolicy?.RequiresTheSameAs(SynchronousPolicyRecord.Parse(s.Self, leader.Timeline, s.Server.SynchronousStandbyNames))
+            != false;
+
+    private static NodeAction StandbyThatIsDown(NodeSituation s) =>
+        !MayStart(s) ? NodeAction.None
+        : !s.Server.HalfRewound ? NodeAction.Start
+        : s.LeaderIsPrimary ? NodeAction.Rejoin
+        : NodeAction.None;
+}

@@ -1,0 +1,82 @@
+using PgCluster.Engine.Access;
+
+namespace PgCluster.Engine.Node;
+
+/// <summary>
+/// Remembers the logins that this node and the leader have seen, because a client that is locked out has no session. Keeps the node's
+/// verdict current for elections, which cannot wait for a trial.
+/// </summary>
+internal sealed class ServingWatch
+{
+    private const int MaxLogins = 2000;
+
+    // Some libraries and dictionaries take a second to load. The trials get at most this fraction of the time.
+    private const int RestFactor = 100;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LongestInterval = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan Memory = TimeSpan.FromDays(1);
+
+    private readonly Lock _sync = new();
+    private (KnownLogin[] Logins, long At) _known = ([], 0);
+
+    /// <inheritdoc cref="NodeReport.ServingFaults"/>
+    public int? Faults { get; private set; }
+
+    public async Task<ServingSurvey> TryAsync(AgentContext node, TrialScope scope, CancellationToken cancellationToken)
+    {
+        var survey = await node.Server.Inspection.TryServingAsync(scope, [.. node.Config.PoolerHosts], cancellationToken);
+        var (rule, methods) = (new LoginRule(survey.Access), _known.Logins.ToLookup(ServingRule.KeyOf, known => known.Method));
+        var connected = survey.Logins.Select(known => known with
+        {
+            Method = (known.IsFresh ? null : methods[ServingRule.KeyOf(known)].FirstOrDefault()) ?? rule.MethodOf(known.Login),
+        });
+        survey = survey with { Logins = Remember(connected, node.Time) };
+        Faults = ServingRule.CountFaults(survey);
+        return survey;
+    }
+
+    public async Task RunAsync(NodeContext node, CancellationToken cancellationToken)
+    {
+        for (var rest = Interval; ;)
+        {
+            await Task.Delay(rest, node.Time, cancellationToken);
+            var began = node.Time.GetTimestamp();
+            if (node is { WaitsFor: null, Jobs.Current: null, Status.State: NodeState.Running, State.Leader.Node: var leader })
+            {
+                await RoundAsync(node, leader, cancellationToken);
+            }
+
+            rest = new(Math.Clamp(node.Time.GetElapsedTime(began).Ticks * RestFactor, Interval.Ticks, LongestInterval.Ticks));
+        }
+    }
+
+    private async Task RoundAsync(NodeContext node, string leader, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(ServingSurvey.Timeout, node.Time, cancellationToken);
+        try
+        {
+            var own = await TryAsync(node, TrialScope.Next, limit.Token);
+            if (node.Others.Contains(leader) && own.Access.Roles.Count > 0)
+            {
+                var theirs = await node.Peers.Node(leader).TryServingAsync(TrialScope.None, limit.Token);
+                Faults = ServingRule.CountFaults(own with { Logins = Remember(ServingRule.LoginsFor(own, [theirs]), node.Time) });
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            // The probes report a server or an agent that does not respond.
+        }
+    }
+
+    private KnownLogin[] Remember(IEnumerable<KnownLogin> seen, TimeProvider time)
+    {
+        lock (_sync)
+        {
+            var elapsed = time.GetElapsedTime(_known.At).TotalSeconds;
+            var logins = ServingRule.Latest(seen.Concat(_known.Logins.Select(old => old with { IdleSeconds = old.IdleSeconds + elapsed })))
+                .Where(known => known.IdleSeconds < Memory.TotalSeconds).OrderBy(known => known.IdleSeconds);
+            return (_known = ([.. logins.Take(MaxLogins)], time.GetTimestamp())).Logins;
+        }
+    }
+}

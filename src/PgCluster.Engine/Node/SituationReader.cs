@@ -1,0 +1,30 @@
+namespace PgCluster.Engine.Node;
+
+/// <summary>What one round has read from etcd.</summary>
+/// <param name="Generation">The <see cref="RecordAge.Generation"/> at which <paramref name="State"/> was read.</param>
+/// <param name="LeaderReport">The leader's report; null if this node is the leader, or there is no leader or no report.</param>
+/// <param name="WaitsFor">See <see cref="NodeContext.WaitsFor"/>.</param>
+internal sealed record StoreReading(ClusterState State, int Generation, NodeReport? LeaderReport, string? WaitsFor);
+
+/// <summary>Reads a round's input from etcd.</summary>
+internal static class SituationReader
+{
+    /// <param name="lastLeader">The leader in the previous round. It usually still is, so its report is read in the same request.</param>
+    public static async Task<StoreReading> ReadAsync(NodeContext node, string? lastLeader, CancellationToken cancellationToken)
+    {
+        var expected = lastLeader == node.Self.Name ? null : lastLeader;
+        string[] keys = [.. node.Duties.SelectMany(duty => duty.Keys)];
+        var state = await node.ReadStateAsync(expected is null ? keys : [.. keys, StoreKeys.Nodes + expected], cancellationToken);
+        var generation = node.Records.Generation;
+        var report = state.Leader is not { Node: var leader } || leader == node.Self.Name ? null
+            : leader != expected ? await node.ReportOfAsync(leader, cancellationToken)
+            : state[StoreKeys.Nodes + expected] is { } entry ? NodeReport.FromJson(entry.Value)
+            : null;
+        var waitsFor = state.IsReleased ? "it was released, and only Initialize-PgCluster adopts it again"
+            : (node.Cluster ?? state.Cluster) is null && state[StoreKeys.LastLeader] is null
+            ? FirstStartRule.WhyWait(node.Config, await node.Store.GetReportsAsync(cancellationToken))
+            : null;
+        await node.EachDutyAsync(duty => duty.ReadAsync(state, cancellationToken));
+        return new(state, generation, report, waitsFor);
+    }
+}

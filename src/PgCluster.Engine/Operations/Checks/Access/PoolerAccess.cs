@@ -1,0 +1,74 @@
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Settings;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>
+/// Whether every standby would let the poolers in as the primary does. pg_hba.conf is not replicated, and PgBouncer 1.22 and later drops
+/// everybody who waits for a pool whose first login is refused. What only the server can judge (samenet, groups of roles, patterns) is no
+/// reason for a warning.
+/// </summary>
+internal static class PoolerAccess
+{
+    private const string Name = "PoolerAccess";
+
+    /// <summary>The hosts whose addresses the check wants to know.</summary>
+    public static IEnumerable<string> Hosts(ClusterConfig config, IEnumerable<PoolerInfo> poolers, IEnumerable<HbaRule> lines) =>
+        poolers.Select(p => HostOf(p, config)).Concat(lines.Select(l => l.HostName).OfType<string>()).Distinct(StringComparer.Ordinal);
+
+    /// <summary>Nothing where the lines of the primary, or of all standbys, are not known.</summary>
+    public static IEnumerable<PreflightCheck> Check(CheckupFacts facts)
+    {
+        var servers = facts.View.Nodes.Select(n => (n.Name, n.Postgres?.Role, Lines: facts.Settings.GetValueOrDefault(n.Name)?.Access))
+            .Where(s => s.Lines is not null).ToLookup(s => s.Role);
+        if (servers[NodeRole.Primary].ToArray() is not [var primary] || !servers[NodeRole.Standby].Any())
+        {
+            return [];
+        }
+
+        var matcher = new HbaMatcher(
+            facts.Addresses.ToDictionary(host => host.Key, IReadOnlyList<string> (host) => [.. host.Value.Select(a => a.ToString())]));
+        PreflightCheck[] refusals =
+        [
+            .. from standby in servers[NodeRole.Standby]
+               from poolers in facts.View.Poolers.GroupBy(p => HostOf(p.Pooler, facts.Config), p => p.Pooler.Name, StringComparer.Ordinal)
+               let login = Logins(primary.Lines!.Concat(standby.Lines!), matcher.AddressesOf(poolers.Key))
+                   .FirstOrDefault(l => Admits(matcher, primary.Lines!, l) == true && Admits(matcher, standby.Lines!, l) == false)
+               where login is not null
+               select new PreflightCheck(Name, CheckStatus.Warning,
+                   $"pg_hba.conf on {primary.Name} accepts pooler {string.Join(", ", poolers)} from {login.Address} (database "
+                       + $"{login.Database}, user {login.User}), but pg_hba.conf on {standby.Name} does not: "
+                       + $"clients would be disconnected after a failover to {standby.Name}",
+                   $"add the line to pg_hba.conf on {standby.Name} and reload; the file is not replicated"),
+        ];
+        return refusals.Length > 0
+            ? refusals
+            : [
+                new(
+                    Name, CheckStatus.Passed,
+                    $"pg_hba.conf on {string.Join(", ", servers[NodeRole.Standby].Select(s => s.Name))} accepts the same pooler logins "
+                        + $"as on {primary.Name}")
+            ];
+    }
+
+    // A pooler beside a node may listen on loopback alone.
+    private static string HostOf(PoolerInfo pooler, ClusterConfig config) =>
+        config.Nodes.FirstOrDefault(n => n.Name == pooler.Node)?.Host ?? pooler.Host;
+
+    private static IEnumerable<SessionLogin> Logins(IEnumerable<HbaRule> rules, IEnumerable<string> addresses) =>
+        from rule in rules
+        from database in HbaFile.Items(rule.Database).Except(["replication"]).Select(HbaFile.Unquote)
+        from user in HbaFile.Items(rule.User)
+        from address in addresses
+        select new SessionLogin(address, database, HbaFile.Unquote(user.TrimStart('+')), UsesTls: false);
+
+    /// <summary>Null if that depends on the role's groups, or on a rule that only the server can evaluate.</summary>
+    private static bool? Admits(HbaMatcher matcher, IReadOnlyList<HbaRule> rules, SessionLogin login)
+    {
+        var groups = rules.SelectMany(rule => HbaFile.Items(rule.User)).Where(name => name.StartsWith('+'));
+        var asMember = WithEitherTls(login with { Roles = [login.Database!, .. groups.Select(name => HbaFile.Unquote(name[1..]))] });
+        return asMember == WithEitherTls(login) ? asMember : null;
+
+        bool? WithEitherTls(SessionLogin plain) => matcher.Admits(rules, plain) | matcher.Admits(rules, plain with { UsesTls = true });
+    }
+}

@@ -1,0 +1,121 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.Poolers;
+
+/// <summary>What an application's connection string contains besides the poolers' addresses. It never contains a password.</summary>
+/// <param name="Database">The database's name at the poolers.</param>
+/// <param name="User">The application's role; null to leave it to the driver's own settings.</param>
+/// <param name="CaFile">Path of the CA's certificate on the client, to verify the poolers; null for the driver's default TLS mode.</param>
+internal sealed record ClientLogin(string Database, string? User, string? CaFile)
+{
+    /// <summary>
+    /// True when every pooler keeps prepared statements. Otherwise the string turns them off, where the driver allows that.
+    /// </summary>
+    public bool PreparedStatements { get; init; }
+}
+
+/// <summary>
+/// Builds a connection string that lists all poolers. Its timeouts follow the leases, so that a client whose pooler's host is lost moves to
+/// another pooler. None of them limits the duration of a statement.
+/// </summary>
+internal static class ClientConnectionString
+{
+    // Seconds for a connection attempt at one pooler. libpq before version 17 accepts no less.
+    private const int ConnectTimeout = 2;
+
+    // Allows three keepalive probes. With fewer, ordinary packet loss would end long statements and idle connections.
+    private const int LeastUserTimeoutMs = 3100;
+
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the cluster has no pooler.</exception>
+    public static string Build(ClientDriver driver, ClusterConfig config, ClientLogin login)
+    {
+        if (config.Poolers.Count == 0)
+        {
+            throw new PgClusterException(
+                Reason.InvalidConfiguration, $"cluster {config.Name} has no pooler; add [[poolers]] to its configuration");
+        }
+
+        // Several PgBouncer processes may share an address (so_reuseport).
+        var hosts = string.Join(',', config.Poolers.Select(pooler => new HostPort(pooler.Host, pooler.Port)).Distinct());
+        return driver switch
+        {
+            ClientDriver.Libpq => Libpq(hosts, login, UserTimeoutMs(config.Leader)),
+            ClientDriver.Jdbc => Jdbc(hosts, login),
+            ClientDriver.Npgsql => Npgsql(hosts, login, UserTimeoutMs(config.Leader)),
+            _ => throw new ArgumentOutOfRangeException(nameof(driver)),
+        };
+    }
+
+    /// <summary>
+    /// The time without an acknowledgement after which libpq gives up a connection. Without a standby lease it is half of leader.ttl,
+    /// because a statement that is sent just before the keepalives expire starts the timeout a second time.
+    /// </summary>
+    private static long UserTimeoutMs(LeaderConfig leader) => (long)Math.Min(
+        leader.Ttl.TotalMilliseconds / 2,
+        leader.StandbyLease == TimeSpan.Zero ? double.MaxValue : Math.Max(LeastUserTimeoutMs, leader.StandbyLease.TotalMilliseconds * 2));
+
+    private static string Libpq(string hosts, ClientLogin login, long timeoutMs) =>
+        $"postgresql://{(login.User is null ? "" : Uri.EscapeDataString(login.User) + "@")}{hosts}/{Escape(login.Database)}?" + Query(
+        [
+            .. VerifiedTls(login),
+            ("connect_timeout", Number(ConnectTimeout)),
+            ("tcp_user_timeout", Number(timeoutMs)),
+            ("keepalives_idle", Number(KeepaliveIdle(timeoutMs))),
+            ("keepalives_interval", "1"),
+            ("keepalives_count", "3"),
+        ]);
+
+    private static string Jdbc(string hosts, ClientLogin login) =>
+        $"jdbc:postgresql://{hosts}/{Escape(login.Database)}?" + Query(
+        [
+            ("user", login.User),
+            .. VerifiedTls(login),
+            ("connectTimeout", Number(ConnectTimeout)),
+            ("tcpKeepAlive", "true"),
+            ("prepareThreshold", login.PreparedStatements ? null : "0"),
+        ]);
+
+    private static string Npgsql(string hosts, ClientLogin login, long timeoutMs)
+    {
+        (string Name, string? Value)[] settings =
+        [
+            ("Host", hosts),
+            ("Database", login.Database),
+            ("Username", login.User),
+            ("SSL Mode", login.CaFile is null ? null : "VerifyFull"),
+            ("Root Certificate", login.CaFile),
+            ("Timeout", Number(ConnectTimeout)),
+            ("Command Timeout", "0"),
+
+            // A cancelled wait for a synchronous standby is reported as a successful commit: close the connection instead.
+            ("Cancellation Timeout", "-1"),
+
+            // PgBouncer has no GSSAPI encryption, and with it Npgsql sends a cancel request to a lost host twice.
+            ("GSS Encryption Mode", "Disable"),
+            ("Tcp Keepalive", "true"),
+            ("Tcp Keepalive Time", Number(KeepaliveIdle(timeoutMs))),
+            ("Tcp Keepalive Interval", "1"),
+
+            // In a transaction pool, DISCARD ALL would reset an arbitrary server connection.
+            ("No Reset On Close", "true"),
+            ("Max Auto Prepare", login.PreparedStatements ? null : "0"),
+        ];
+        return string.Join(';', settings.Where(s => s.Value is not null).Select(s => $"{s.Name}={Quote(s.Value!)}"));
+    }
+
+    private static (string, string?)[] VerifiedTls(ClientLogin login) =>
+        login.CaFile is null ? [] : [("sslmode", "verify-full"), ("sslrootcert", login.CaFile)];
+
+    private static long KeepaliveIdle(long timeoutMs) => Math.Max(1, timeoutMs * 2 / 5000);
+
+    private static string Query((string Name, string? Value)[] parameters) => string.Join(
+        '&', parameters.Where(p => p.Value is not null).Select(p => $"{p.Name}={string.Join('/', p.Value!.Split('/').Select(Escape))}"));
+
+    private static string Escape(string value) => Uri.EscapeDataString(value);
+
+    private static string Quote(string value) => value.Any(c => char.IsWhiteSpace(c) || c is ';' or '=' or '\'' or '"')
+        ? $"\"{value.Replace("\"", "\"\"", StringComparison.Ordinal)}\""
+        : value;
+
+    private static string Number(long value) => value.ToString(CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,32 @@
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Engine.Poolers;
+
+/// <summary>Chooses the standby that a pooler's read-only entries point to.</summary>
+internal static class ReaderRule
+{
+    /// <summary>
+    /// Keeps the current standby while it streams within the lag limit. A standby that lags is preferred to the primary, which must not be
+    /// overloaded just when the standbys are. Without a primary, any standby that accepts connections serves.
+    /// </summary>
+    /// <param name="current">The node that is chosen now; null for the primary.</param>
+    /// <returns>The node; null for the primary.</returns>
+    public static ClusterNode? Choose(IReadOnlyList<ClusterNode> nodes, PoolerConfig pooler, string? current, long maxLag)
+    {
+        // Nothing is known when no node responds.
+        if (nodes.All(n => n.State == NodeState.Unreachable))
+        {
+            return nodes.FirstOrDefault(n => n.Name == current);
+        }
+
+        var hasPrimary = nodes.Any(n => n is { Role: NodeRole.Primary, State: NodeState.Running });
+        var domain = nodes.FirstOrDefault(n => n.Name == pooler.Node)?.FailureDomain;
+        var spread = pooler.Name.Sum(character => character);
+        return nodes.Index()
+            .Where(n => n.Item is { Role: NodeRole.Standby, NoLoadBalance: false, Suspended: null }
+                && (n.Item.State == NodeState.Running || (n.Item.State == NodeState.NotStreaming && !hasPrimary)))
+            .OrderBy(n => (n.Item.LagBytes > maxLag, n.Item.Name != current, n.Item.Name != pooler.Node, n.Item.FailureDomain != domain))
+            .ThenBy(n => (n.Index + spread) % nodes.Count)
+            .Select(n => n.Item).FirstOrDefault();
+    }
+}

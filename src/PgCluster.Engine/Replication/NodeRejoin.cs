@@ -1,0 +1,339 @@
+using System.Globalization;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Replication;
+
+/// <summary>Rejoins a node's server as a standby of the leader.</summary>
+internal sealed class NodeRejoin(NodeContext node)
+{
+    private const int MaxFailedRepoints = 3;
+    private static readonly TimeSpan BaseBackupRetryInterval = TimeSpan.FromHours(1);
+
+    private readonly StartBackoff _pause = new(node.Time);
+    private readonly UpstreamWatch _upstreams = new(node.Self, node.Config, node.Time);
+
+    // When a readable standby was last stopped for a base backup that then failed; 0 for never.
+    private long _baseBackupFailedAt;
+
+    // The latest term in which this server streamed from the leader. A restore of etcd can revive a term that has ended.
+    private (string Term, int Generation)? _streamedIn;
+
+    // How often the standby was repointed to the leader without a known obstacle since it last streamed.
+    private int _failedRepoints;
+
+    // False while a base backup, including one by a previous agent, may have left a directory next to the data directory.
+    private bool _isCleanedUp;
+
+    /// <summary>Keeps a running standby pointed to its upstream, which is the leader unless it cascades.</summary>
+    public async Task FollowAsync(NodeSituation situation, SynchronousPolicyRecord? synchronous, CancellationToken cancellationToken)
+    {
+        var upstream = node.LeaderOf(situation);
+        if (node.Self.Cascades && await node.ReadCascadeAsync(upstream.Name, cancellationToken) is var cluster
+            && _upstreams.Choose(upstream.Name, cluster, situation.Server, node.IsSuspended) is var chosen && chosen != upstream.Name)
+        {
+            upstream = StandbyAt(chosen, cluster, situation.Server);
+        }
+
+        var streams = situation.Server.UpstreamAddress == NodeContext.TextOf(upstream);
+        if (streams && node.Rejoin.StrandedSince == 0)
+        {
+            // Remember the term: any timeline that this server starts later in this term was never the cluster's.
+            (_streamedIn, _failedRepoints) = ((situation.Leader!.Term, node.Records.Generation), 0);
+
+            // A cancelled job may have started it.
+            node.Intend(i => i.Started());
+        }
+
+        if (!streams || (upstream.Slot is { } slot && slot != situation.Server.UpstreamSlot))
+        {
+            await node.RepointAsync(upstream, cancellationToken);
+            if (!streams && DelaysCommits(synchronous))
+            {
+                // A standby connects to a new primary only after it has replayed the WAL that it has.
+                await node.Server.Replication.EndReplayConflictsAsync(terminate: true, cancellationToken);
+            }
+        }
+        else if (!_isCleanedUp)
+        {
+            await node.Server.StandbySource.CleanUpAfterRejoinAsync(cancellationToken);
+            _isCleanedUp = true;
+        }
+    }
+
+    /// <summary>Chooses between a start, a rewind and a base backup, and starts that job.</summary>
+    public async Task BeginAsync(NodeSituation situation, CancellationToken cancellationToken)
+    {
+        if (node.Rejoin.StrandedSince != 0 || situation.Server.State != NodeState.Running)
+        {
+            _upstreams.Fail();
+        }
+
+        if (_pause.IsOn(situation.Leader!.Term))
+        {
+            return;
+        }
+
+        var began = node.History.Now;
+        var leader = node.LeaderOf(situation);
+        var rules = node.Config.Rejoin;
+        var inspected = await node.Server.StandbySource.InspectAsync(leader, cancellationToken);
+        var options = new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy };
+        var replacedTimeline = _streamedIn == (situation.Leader.Term, node.Records.Generation)
+            ? int.MaxValue
+            : situation.LastLeader?.ReplacedTimeline ?? 0;
+        var replacement = situation.Lineage.ReplacementOf(situation.Server);
+        var plan = replacement is not null
+            ? RejoinRule.Reinitialize(replacement, inspected, options)
+            : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal);
+        node.Rejoin.NoteInspected(situation.Leader.Term);
+        if (plan.Method == RejoinMethod.Impossible)
+        {
+            ReportRepairNeeded(plan, situation.Leader, began);
+            return;
+        }
+
+        if (plan.Method == RejoinMethod.Follow && situation.Server.State == NodeState.Running)
+        {
+            node.Wake();
+            return;
+        }
+
+        // Positions can be misleading: after losing WAL on its disk, the leader may have written different WAL at the same positions.
+        if (plan.Method == RejoinMethod.Follow && situation.Server.State == NodeState.NotStreaming
+            && ++_failedRepoints == MaxFailedRepoints)
+        {
+            const string Why = "it is not streaming, although its WAL is not ahead of the primary's; check its PostgreSQL log, "
+                + "and run Repair-PgClusterNode -Method Clone if the log reports an invalid WAL record";
+            ReportRepairNeeded(new(RejoinMethod.Impossible, Why), situation.Leader, began);
+        }
+
+        // This standby still serves reads. If its base backup fails (a full disk, for example), do not stop it again and again.
+        var serves = plan.Method == RejoinMethod.Clone && CommitQuorum.IsStandby(situation.Server);
+        if (serves && _baseBackupFailedAt != 0 && node.Time.GetElapsedTime(_baseBackupFailedAt) < BaseBackupRetryInterval)
+        {
+            return;
+        }
+
+        var (term, hasData) = (situation.Leader.Term, inspected.Node.HasData);
+        node.Jobs.Start(KindOf(plan), leader.Name, async (job, token) =>
+        {
+            try
+            {
+                if (replacement is not null)
+                {
+                    await node.EachDutyAsync(duty => duty.PrepareReinitializationAsync(replacement, token));
+                }
+
+                var outcome = await RejoinAsync(job, plan, leader, rules.BaseBackup, hasData, token);
+
+                // A standby that simply resumes streaming needs no history entry.
+                if (outcome.Method != RejoinMethod.Follow || situation.Server.Role == NodeRole.Primary)
+                {
+                    Record(plan, outcome, situation.Leader, began);
+                }
+            }
+            catch (PgClusterException e)
+            {
+                _baseBackupFailedAt = serves ? node.Time.GetTimestamp() : _baseBackupFailedAt;
+                node.Rejoin.Fail(NodeContext.InOneLine(e.Message), e.Remedy);
+                NodeLog.RejoinFailed(
+                    node.Logger, leader.Name, plan.Method, _pause.Fail(term, plan.Method != RejoinMethod.Follow).TotalSeconds);
+                throw;
+            }
+            catch (OperationCanceledException) when (job.Cancellation is { ByOperator: true } cancellation)
+            {
+                node.Rejoin.Fail($"the {job.Info.Kind} was cancelled: {cancellation.Why}");
+                NodeLog.RejoinFailed(node.Logger, leader.Name, plan.Method, _pause.Cancel(term).TotalSeconds);
+                throw;
+            }
+        }, plan.Method == RejoinMethod.Follow ? cancellationToken : CancellationToken.None);
+    }
+
+    /// <summary>The input of <see cref="RejoinRule"/>, and the size of a base backup if the upstream reports it.</summary>
+    public async Task<RejoinInspection> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
+        try
+        {
+            return new RejoinInspection(situation, await node.Server.StandbySource.GetCopySizeAsync(upstream, cancellationToken));
+        }
+        catch (PgClusterException)
+        {
+            // The size is only informational. No decision depends on it.
+            return new RejoinInspection(situation, null);
+        }
+    }
+
+    /// <summary>
+    /// Starts the requested job, and refuses to do more than was requested. Call it with the gate held, and await the inner task after
+    /// releasing the gate.
+    /// </summary>
+    public async Task<Task<RejoinOutcome>> BeginAsync(UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    {
+        if (node.Lease.IsHeld)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} has become the leader") { Target = node.Self.Name };
+        }
+
+        var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
+        var plan = RejoinRule.Decide(situation, order.Options);
+        if (order.Against(plan) is { } against)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name };
+        }
+
+        await node.Jobs.CancelAsync("an operator requested a repair");
+        RejoinOutcome? outcome = null;
+        var running = node.Jobs.Start(
+            KindOf(plan), upstream.Name,
+            async (job, token) => outcome = await RejoinAsync(job, plan, upstream, order.MayClone, situation.Node.HasData, token),
+            cancellationToken);
+        return UntilEndedAsync();
+
+        async Task<RejoinOutcome> UntilEndedAsync()
+        {
+            await running.CompleteAsync();
+            return outcome!;
+        }
+    }
+
+    private static string KindOf(RejoinPlan plan) => plan.Method switch
+    {
+        RejoinMethod.Rewind => JobKinds.Rewind,
+        RejoinMethod.Clone => JobKinds.BaseBackup,
+        _ => JobKinds.Start,
+    };
+
+    private async Task<RejoinOutcome> RejoinAsync(
+        RunningJob job, RejoinPlan plan, UpstreamAddress leader, bool mayClone, bool hasData, CancellationToken cancellationToken)
+    {
+        NodeLog.Rejoining(node.Logger, leader.Name, plan.Method, plan.Why);
+        _isCleanedUp = false;
+
+        // Mark the stop as the agent's, so that a later round continues after a failure. A base backup that has not been started yet would
+        // otherwise look like a server that an operator stopped.
+        node.Intend(i => plan.Method == RejoinMethod.Follow ? i.BeginStart() : i.Stop());
+        if (plan.Method != RejoinMethod.Follow && hasData)
+        {
+            await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
+        }
+        else if (!hasData && node.Status?.PostmasterPid > 0)
+        {
+            await node.Server.Process.KillAsync(cancellationToken);
+        }
+
+        // The watchdog would kill the new standby, or the crash recovery that precedes a rewind.
+        await node.Lease.WaitForInheritedDeadlineAsync(cancellationToken);
+        var outcome = await ApplyPlanAsync(job, plan, leader, mayClone, cancellationToken);
+        _pause.End();
+        node.Rejoin.Reset();
+        node.Jobs.NoteStarted(job);
+        return outcome;
+    }
+
+    private async Task<RejoinOutcome> ApplyPlanAsync(
+        RunningJob job, RejoinPlan plan, UpstreamAddress leader, bool mayClone, CancellationToken cancellationToken)
+    {
+        if (plan.Method == RejoinMethod.Rewind)
+        {
+            try
+            {
+                var rewound = await node.Server.StandbySource.RewindAsync(leader, plan.KeepCopy, cancellationToken, job.Report);
+                await node.Server.Replication.FollowAsync(leader, cancellationToken);
+                return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
+            }
+            catch (PgClusterException e) when (mayClone)
+            {
+                NodeLog.RewindFailed(node.Logger, e.Message);
+                job.ContinueAs(JobKinds.BaseBackup);
+
+                // The server may already have started.
+                await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
+            }
+        }
+
+        if (plan.Method == RejoinMethod.Follow)
+        {
+            await node.Server.Replication.FollowAsync(leader, cancellationToken);
+            return new RejoinOutcome(RejoinMethod.Follow, null);
+        }
+
+        return new RejoinOutcome(RejoinMethod.Clone, (await CloneAsync(job, plan, leader, cancellationToken)).KeptDirectory);
+    }
+
+    /// <summary>Takes the base backup from a standby if one is configured and healthy. After a failure there, the leader is used.</summary>
+    private async Task<RejoinResult> CloneAsync(
+        RunningJob job, RejoinPlan plan, UpstreamAddress leader, CancellationToken cancellationToken)
+    {
+        if ((node.Self.Cascades || node.Config.Nodes.Any(n => n.CloneFrom))
+            && await node.ReadCascadeAsync(leader.Name, cancellationToken) is var cluster && cluster.BackupSource(node.Self) is { } source)
+        {
+            try
+            {
+                var standby = StandbyAt(source, cluster, new() { State = NodeState.Unknown });
+                return await node.Server.StandbySource.CloneAsync(standby, plan.KeepCopy, null, cancellationToken, job.Report);
+            }
+            catch (PgClusterException e)
+            {
+                NodeLog.StandbyBackupFailed(node.Logger, source, leader.Name, e.Message);
+                await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
+            }
+        }
+
+        return await node.Server.StandbySource.CloneAsync(leader, plan.KeepCopy, null, cancellationToken, job.Report);
+    }
+
+    /// <summary>
+    /// The replication address of another standby, with the slot that it keeps for this node. Without its report, the slot stays.
+    /// </summary>
+    private UpstreamAddress StandbyAt(string name, CascadeRule cluster, PostgresStatus server) => node.UpstreamOf(name) with
+    {
+        Slot = cluster.ServerOf(name) is { State: NodeState.Running or NodeState.NotStreaming } upstream
+            ? SlotRule.ToStreamThrough(node.Config, node.Self.Name, server, upstream.Slots)
+            : null,
+    };
+
+    private void ReportRepairNeeded(RejoinPlan plan, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
+    {
+        NodeLog.NeedsRepair(node.Logger, leader.Node, plan.Why);
+        node.Rejoin.Fail($"cannot replicate from {leader.Node}: {plan.Why}");
+        Record(plan, new RejoinOutcome(plan.Method, null), leader, began);
+    }
+
+    private void Record(RejoinPlan plan, RejoinOutcome outcome, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
+    {
+        var (method, kept) = (outcome.Method, outcome.KeptDirectory is { } directory ? $"; the discarded data is in {directory}" : "");
+        var loss = method is RejoinMethod.Rewind or RejoinMethod.Clone
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL "
+                    + $"were discarded")
+            : "";
+        var report = node.History.Describe(OperationKinds.Rejoin, $"{node.Self.Name}: {plan.Why}{loss}{kept}", began);
+        report = report with
+        {
+            Outcome = method == RejoinMethod.Impossible ? OperationOutcome.NeedsOperator : OperationOutcome.Succeeded,
+            NewPrimary = leader.Node,
+            Steps =
+            [
+                new StepReport(
+                    method.ToString().ToLowerInvariant(), StepPhase.Run, node.Self.Name, 0, report.DurationSeconds,
+                    method != RejoinMethod.Impossible, plan.Why)
+            ],
+        };
+        if (method == RejoinMethod.Impossible)
+        {
+            // Every round finds this again, and the text varies because it contains WAL positions. Record it once per term.
+            node.History.AddOnce(report, leader.Term);
+        }
+        else
+        {
+            node.History.Add(report);
+        }
+    }
+
+    /// <summary>True if the leader lists this node as a synchronous standby, and too few of the others stream from it.</summary>
+    private bool DelaysCommits(SynchronousPolicyRecord? policy) =>
+        policy?.Members([.. node.Config.Nodes.Select(n => n.Name)]) is { } listed && listed.Contains(node.Self.Name)
+        && node.LastLeaderReport?.Postgres.Standbys.Count(s => listed.Contains(s.Name)) < policy.Count;
+}

@@ -1,0 +1,57 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Replication;
+
+/// <summary>What the agent remembers about a server that is not running or not streaming.</summary>
+internal sealed class RejoinState(TimeProvider time)
+{
+    /// <summary>Why the last attempt to start or rejoin the server failed; null if none has failed since the server last ran.</summary>
+    public string? LastFailure { get; private set; }
+
+    public string? Remedy { get => LastFailure is null ? null : field; private set; }
+
+    /// <summary>
+    /// True if the server has written WAL after its data directory reverted to an older state. Only a base backup can repair it.
+    /// </summary>
+    public bool HasRewrittenWal { get; private set; }
+
+    /// <summary>The timestamp since which this standby has not been streaming; 0 while it streams.</summary>
+    public long StrandedSince { get; private set; }
+
+    /// <summary>The leader's term in which the agent last compared this server's WAL with the leader's.</summary>
+    public string? InspectedTerm { get; private set; }
+
+    public void ContinueFrom(NodeMemory memory) => StrandedSince = memory.StrandedSince;
+
+    /// <param name="leader">The leader's server as last reported.</param>
+    public void Observe(PostgresStatus status, bool hasJob, PostgresStatus? leader)
+    {
+        // A diverged standby fetches its last segment again and again, and seems to stream meanwhile.
+        var isStranded = !hasJob && (status is { State: NodeState.NotStreaming, IsReplayingDelayed: false } || HasDiverged(status, leader));
+        StrandedSince = !isStranded ? 0 : StrandedSince == 0 ? time.GetTimestamp() : StrandedSince;
+        LastFailure = status.State == NodeState.Running && !isStranded ? null : LastFailure;
+    }
+
+    /// <summary>
+    /// True once per term for a standby that is not known to be on the leader's history, because commits may be waiting for it. Otherwise
+    /// true when it has not streamed for <paramref name="timeout"/>.
+    /// </summary>
+    public bool NeedsInspection(PostgresStatus standby, string? term, PostgresStatus? leader, TimeSpan timeout) =>
+        (StrandedSince != 0 && time.GetElapsedTime(StrandedSince) > timeout)
+        || (InspectedTerm != term && leader?.FlushLsn is not null
+            && Lineage.CompareStandby(standby, leader) is Ancestry.Diverged or Ancestry.Unknown && standby.ReplayLsn is not null);
+
+    public void Fail(string why, string? remedy = null) => (LastFailure, Remedy) = (why, remedy);
+
+    public void ForgetFailure() => LastFailure = null;
+
+    public void NoteRewrittenWal() => HasRewrittenWal = true;
+
+    public void NoteInspected(string term) => (StrandedSince, InspectedTerm) = (0, term);
+
+    /// <summary>The server has rejoined, or the cluster has another identity.</summary>
+    public void Reset() => (LastFailure, HasRewrittenWal, StrandedSince) = (null, false, 0);
+
+    private static bool HasDiverged(PostgresStatus standby, PostgresStatus? leader) =>
+        leader?.FlushLsn is not null && Lineage.CompareStandby(standby, leader) == Ancestry.Diverged;
+}

@@ -1,0 +1,43 @@
+namespace PgCluster.Engine.Replication;
+
+/// <summary>How the duty to archive WAL passes from one primary to the next.</summary>
+internal static class ArchiveRule
+{
+    /// <summary>The archive position that a server learns from its primary, which may be itself; null when it learns none.</summary>
+    public static Lsn? PositionFor(PostgresStatus server, PostgresStatus? primary)
+    {
+        if (server.Archive is not { } own || primary is not { Role: NodeRole.Primary, State: NodeState.Running, Lsn: { } written }
+            || primary.Timeline < server.Timeline)
+        {
+            return null;
+        }
+
+        // An older agent reports only how many files wait.
+        var (current, waiting) = (written.Value / (ulong)own.SegmentBytes, (ulong)primary.ArchiveBacklog);
+        return primary.Archive?.Position ?? new Lsn((current - Math.Min(current, waiting)) * (ulong)own.SegmentBytes);
+    }
+
+    /// <summary>True when a standby, once promoted, archives all WAL that <paramref name="primary"/> has not archived.</summary>
+    public static bool CanTakeOver(PostgresStatus? standby, PostgresStatus primary) => standby?.Archive is { } own
+        && (own.Always || own.OldestWal <= PositionFor(standby, primary));
+
+    /// <summary>The leader's slots as far as a standby may advance its own: it keeps the WAL that is not archived, up to a limit.</summary>
+    /// <param name="limit">Bytes of WAL that the standby keeps for the archive at most.</param>
+    public static IReadOnlyList<ReplicationSlot> HoldBack(IReadOnlyList<ReplicationSlot> leaderSlots, PostgresStatus standby, long limit)
+    {
+        if (standby is not { Archive: { Always: false, Position: { } position }, Lsn: { } received })
+        {
+            return leaderSlots;
+        }
+
+        var keepFrom = position.BytesBehind(received) > limit ? new Lsn(received.Value - (ulong)limit) : position;
+        return [.. leaderSlots.Select(slot => !slot.Logical && slot.RestartLsn > keepFrom ? slot with { RestartLsn = keepFrom } : slot)];
+    }
+
+    /// <summary>How the primary stops for a planned failover to <paramref name="target"/>.</summary>
+    /// <param name="onlyNodesStream">False when another program reads the WAL: it may have no other source.</param>
+    public static ShutdownMode StopFor(PostgresStatus primary, PostgresStatus? target, bool onlyNodesStream) =>
+        primary.Archive is not null && !CanTakeOver(target, primary) ? ShutdownMode.UntilArchived
+        : onlyNodesStream ? ShutdownMode.UntilCheckpoint
+        : ShutdownMode.Fast;
+}

@@ -1,0 +1,75 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.Replication;
+
+/// <summary>Judges which standbys can serve other standbys, from the reports of their agents.</summary>
+/// <param name="reports">The reports of the agents that are alive.</param>
+internal sealed class CascadeRule(ClusterConfig config, string leader, IReadOnlyList<NodeReport> reports)
+{
+    /// <summary>The leader's server while it is a running primary; otherwise null.</summary>
+    public PostgresStatus? Primary => ServerOf(leader) is { Role: NodeRole.Primary, State: NodeState.Running } primary ? primary : null;
+
+    public PostgresStatus? ServerOf(string node) => reports.FirstOrDefault(r => r.Name == node)?.Postgres;
+
+    /// <summary>The node at a standby's <see cref="PostgresStatus.UpstreamAddress"/>; null when there is none.</summary>
+    public static string? UpstreamOf(ClusterConfig config, PostgresStatus standby) => config.Nodes
+        .FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == standby.UpstreamAddress)?.Name;
+
+    /// <summary>
+    /// True when a node streams on this timeline or a later one, from the leader or from a node of its replicate_from. Its agent can switch
+    /// between them at any time.
+    /// </summary>
+    public static bool Follows(ClusterConfig config, string node, PostgresStatus server, string leader, int timeline) =>
+        server is { Role: NodeRole.Standby, State: NodeState.Running } && server.Timeline >= timeline
+        && UpstreamOf(config, server) is { } upstream
+        && (upstream == leader || config.Nodes.Any(n => n.Name == node && n.ReplicateFrom.Contains(upstream)));
+
+    /// <summary>
+    /// True when every node from <paramref name="node"/> up to the leader streams on the leader's timeline. In a ring, all nodes stream
+    /// although none receives WAL.
+    /// </summary>
+    /// <param name="without">A node that must not be in the chain; null for none.</param>
+    public bool ReachesPrimary(string node, string? without = null)
+    {
+        var visited = new HashSet<string?>(StringComparer.Ordinal) { without, null };
+        for (var next = node; Primary is { } primary && visited.Add(next);)
+        {
+            if (ServerOf(next!) is not { Role: NodeRole.Standby, State: NodeState.Running } standby || standby.Timeline != primary.Timeline
+                || standby.SystemIdentifier != primary.SystemIdentifier)
+            {
+                return false;
+            }
+
+            if ((next = UpstreamOf(config, standby)) == leader)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// The standby that a node's base backup is taken from: its own upstream, then one with clone_from, in its failure domain if
+    /// possible. Null for the leader.
+    /// </summary>
+    public string? BackupSource(NodeConfig self) => self.ReplicateFrom
+        .Concat(config.Nodes.Where(n => n.CloneFrom)
+            .OrderBy(n => !FailureDomain.Comparer.Equals(n.FailureDomain, self.FailureDomain)).Select(n => n.Name))
+        .FirstOrDefault(name => ReachesPrimary(name, without: self.Name)
+            && ServerOf(name) is { ApplyDelayMs: 0, ReplayPaused: false, ReplayLsn: { } replayed }
+            && Primary!.Lsn is { } written && replayed.BytesBehind(written) <= config.Failover.MaxLag);
+
+    /// <summary>The primary's status with the cascading standbys among its own, so that it advances and keeps their idle slots.</summary>
+    public PostgresStatus WithIndirectStandbys(PostgresStatus primary) => primary with
+    {
+        Standbys =
+        [
+            .. primary.Standbys,
+            .. from node in config.Nodes
+               where node.Cascades && primary.Standbys.All(s => s.Name != node.Name) && ReachesPrimary(node.Name)
+               let standby = ServerOf(node.Name)!
+               select new ReplicationPeer(node.Name, "streaming", SyncState.Async, standby.Lsn, standby.Lsn, standby.ReplayLsn),
+        ],
+    };
+}

@@ -1,0 +1,233 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.Replication;
+
+/// <summary>
+/// The rule by which a node comes back as a standby: follow when everything it has is part of the upstream's history, else take back what
+/// is not (pg_rewind), else start from a new copy; that also where the upstream no longer has the WAL it needs next. WAL that only this
+/// node has is never silently kept: a standby that replays it can never stream again.
+/// </summary>
+internal static class RejoinRule
+{
+    /// <summary>How this node can follow that upstream.</summary>
+    public static RejoinPlan Decide(RejoinSituation situation, RejoinOptions options)
+    {
+        var plan = DecideIfItCanBeCopied(situation, options);
+        return plan.Method == RejoinMethod.Clone && (situation.Node.CopyObstacle ?? situation.Upstream.CopyObstacle) is { } obstacle
+            ? plan with { Method = RejoinMethod.Impossible, Why = $"{plan.Why}; a base backup is not possible: {obstacle}" }
+            : plan;
+    }
+
+    /// <summary>
+    /// The same for an agent that acts without an operator. It discards only WAL that a promotion has given up. WAL of the leader's own
+    /// timeline, or of a later one that the leader does not know, is what the leader has lost, and this node may have the only copy.
+    /// </summary>
+    /// <param name="replacedTimeline">
+    /// The highest timeline that is known to have been given up, beside those before the leader's own.
+    /// </param>
+    /// <param name="hasRewrittenWal">True when the node has written WAL at positions where the leader has other WAL.</param>
+    public static RejoinPlan DecideForAgent(RejoinSituation situation, RejoinOptions options, int replacedTimeline, bool hasRewrittenWal)
+    {
+        var (node, upstream) = situation;
+        var plan = Decide(situation, options);
+        if (plan.Method == RejoinMethod.Impossible || !node.HasData || node.HalfRewound)
+        {
+            return plan;
+        }
+
+        var isSameLine = node.History.ForkFrom(upstream.History) is { Lsn: null };
+        if (Compare(node, upstream).Method != RejoinMethod.Follow
+            && (isSameLine || node.History.Timeline > Math.Max(replacedTimeline, upstream.History.Timeline - 1)))
+        {
+            return plan with
+            {
+                Method = RejoinMethod.Impossible,
+                Why = $"{plan.Why}; this WAL may contain acknowledged commits that {upstream.Name} lacks; "
+                    + "run Repair-PgClusterNode to discard it",
+            };
+        }
+
+        if (!hasRewrittenWal)
+        {
+            return plan;
+        }
+
+        const string Why = "it ran as a primary after its data directory was reverted to an older state";
+        return Decide(situation, options with { CloneAnyway = true }) is { Method: RejoinMethod.Clone } clone && options.AllowClone
+            ? clone with { Why = Why }
+            : plan with { Method = RejoinMethod.Impossible, Why = $"{Why}; run Repair-PgClusterNode -Method Clone to reinitialize it" };
+    }
+
+    /// <summary>For replaced data. pg_rewind would need all WAL since the histories forked, which a standby rarely still has.</summary>
+    public static RejoinPlan Reinitialize(IDataReplacement replacement, RejoinSituation situation, RejoinOptions options)
+    {
+        var keepsCopy = options.KeepCopy || replacement.NeedsCopyOf(situation.Node.Role);
+        var plan = Decide(situation, options with { CloneAnyway = true, KeepCopy = keepsCopy });
+        return plan.Method == RejoinMethod.Clone ? plan with { Why = replacement.Cause } : plan;
+    }
+
+    private static RejoinPlan DecideIfItCanBeCopied(RejoinSituation situation, RejoinOptions options)
+    {
+        var (node, upstream) = situation;
+        if (node is { Running: true, Role: NodeRole.Primary })
+        {
+            return new RejoinPlan(RejoinMethod.Impossible, "it is running as a primary and must be stopped first");
+        }
+
+        if (node.IsDamaged)
+        {
+            return Clone(new RejoinPlan(RejoinMethod.Clone, "its data directory has files, but pg_control is missing or damaged"), options);
+        }
+
+        if (!node.HasData)
+        {
+            return Clone(new RejoinPlan(RejoinMethod.Clone, "its data directory is missing or empty", DiscardedBytes: 0), options);
+        }
+
+        if (node.SystemIdentifier != upstream.SystemIdentifier)
+        {
+            var why =
+                $"its data directory belongs to another cluster (system identifier {node.SystemIdentifier}, "
+                    + $"but {upstream.Name} has {upstream.SystemIdentifier})";
+            return options.CloneAnyway
+                ? new RejoinPlan(RejoinMethod.Clone, $"{why}, and a base backup was requested", KeepCopy: options.KeepCopy)
+                : new RejoinPlan(RejoinMethod.Impossible, $"{why}; run Repair-PgClusterNode -Method Clone to replace it");
+        }
+
+        var loss = Compare(node, upstream);
+        if (options.CloneAnyway)
+        {
+            return loss with { Method = RejoinMethod.Clone, Why = "a base backup was requested", KeepCopy = options.KeepCopy };
+        }
+
+        return loss.Method switch
+        {
+            RejoinMethod.Rewind => Rewind(node, upstream, loss, options),
+            RejoinMethod.Clone => Clone(loss, options),
+
+            // The standby would request that WAL forever. The base backup contains all of its data, so no copy is kept.
+            _ when node.NextWal < upstream.OldestWal => Clone(
+                loss with
+                {
+                    Method = RejoinMethod.Clone,
+                    Why = Text($"it needs WAL from {node.NextWal}, but the oldest WAL on {upstream.Name} begins at {upstream.OldestWal}"),
+                },
+                options with { KeepCopy = false }),
+            _ => loss,
+        };
+    }
+
+    /// <summary>Whether the node's WAL is in the way: what would have to be done if everything were allowed and possible.</summary>
+    private static RejoinPlan Compare(RejoinNode node, RejoinUpstream upstream)
+    {
+        if (node.IsEmptied)
+        {
+            return new RejoinPlan(RejoinMethod.Clone, "its relation files were removed to make room for other data");
+        }
+
+        if (node.HalfRewound)
+        {
+            // Its control file and WAL are now partly the upstream's, so they no longer show what the node had.
+            return new RejoinPlan(RejoinMethod.Rewind, "an earlier pg_rewind was interrupted and must be repeated before it can start");
+        }
+
+        var own = node.History;
+        if (own.ForkFrom(upstream.History) is not { } fork)
+        {
+            return new RejoinPlan(
+                RejoinMethod.Clone, Text(
+                    $"its timeline {own.Timeline} and timeline {upstream.History.Timeline} of {upstream.Name} have no common ancestor"));
+        }
+
+        // An upstream that never left the timeline they parted on may be behind that point: then the position is what they share.
+        var limit = fork.Lsn is { } left && left < upstream.Position ? left : upstream.Position;
+
+        // pg_rewind takes two servers on timelines of one number for the same line, whatever their history says, and a source for complete
+        // up to the fork, whatever its position says.
+        var beyond = own.Timeline == upstream.History.Timeline || upstream.Position < fork.Lsn ? RejoinMethod.Clone : RejoinMethod.Rewind;
+        var loss = new RejoinPlan(
+            beyond, "", fork.Lsn, own.Timeline, node.WalEnd is { } end ? limit.BytesBehind(end) : null,
+            node.WalEnd > limit ? limit : null, node.WalEnd > limit ? node.WalEnd : null);
+        var parting = fork.Lsn is { } at
+            ? Text($"{upstream.Name} branched off timeline {fork.Timeline} at {at}")
+            : Text($"{upstream.Name} is at {limit} on the same timeline {fork.Timeline}");
+        if (own.Timeline != fork.Timeline)
+        {
+            return loss with
+            {
+                Why = Text($"it is on timeline {own.Timeline}, which is not in the history of {upstream.Name} ({parting})")
+            };
+        }
+
+        if (node.WalEnd is { } known)
+        {
+            return known > limit
+                ? loss with { Why = Text($"its WAL has diverged and ends at {known} ({parting})") }
+                : Follow(Text($"its WAL ends at {known} and has not diverged ({parting})"), fork.Lsn);
+        }
+
+        if (node.Checkpoint >= limit)
+        {
+            return loss with { Why = Text($"its WAL has diverged, with its latest checkpoint at {node.Checkpoint} ({parting})") };
+        }
+
+        // A clean primary wrote nothing after its shutdown checkpoint, and no timeline forks inside a record.
+        return node is { CleanShutdown: true, Role: NodeRole.Primary }
+            ? Follow(Text($"it was shut down cleanly at {node.Checkpoint} and has not diverged ({parting})"), fork.Lsn)
+            : loss with { Why = Text($"the end of its WAL is unknown, so it may have diverged ({parting})") };
+    }
+
+    private static RejoinPlan Rewind(RejoinNode node, RejoinUpstream upstream, RejoinPlan loss, RejoinOptions options)
+    {
+        var obstacle = !node.CanBeRewound ? "pg_rewind needs wal_log_hints or data checksums, but both are off"
+            : !upstream.FullPageWrites ? $"pg_rewind needs full_page_writes, which is off on {upstream.Name}"
+            : !options.AllowRewind ? "pg_rewind is not allowed"
+
+            // pg_rewind would succeed, and the server would then request that WAL forever without becoming consistent.
+            : node.HasRestoreCommand == false && loss.Fork < upstream.OldestWal
+                ? Text($"a rewind needs WAL from {loss.Fork}, but the oldest WAL on {upstream.Name} begins at {upstream.OldestWal}")
+            : null;
+        return obstacle is null
+            ? loss with { KeepCopy = options.KeepCopy }
+            : Clone(loss with { Method = RejoinMethod.Clone, Why = $"{loss.Why}; {obstacle}" }, options);
+    }
+
+    private static RejoinPlan Clone(RejoinPlan loss, RejoinOptions options) => options.AllowClone || options.CloneAnyway
+        ? loss with { KeepCopy = options.KeepCopy }
+        : loss with { Method = RejoinMethod.Impossible, Why = $"{loss.Why}; a base backup is needed but not allowed" };
+
+    private static RejoinPlan Follow(string why, Lsn? fork) => new(RejoinMethod.Follow, why, fork, DiscardedBytes: 0);
+
+    private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+}
+
+/// <summary>How a node comes back, and what that costs.</summary>
+/// <param name="Method">What to do.</param>
+/// <param name="Why">Why that, in a sentence.</param>
+/// <param name="Fork">
+/// Where its WAL and that of the server it is to follow part; null when both are on the same timeline, or nothing is known.
+/// </param>
+/// <param name="DiscardedTimeline">Timeline of the WAL that would be lost; null when none would be, or nothing is known.</param>
+/// <param name="DiscardedBytes">How many bytes of WAL would be lost: 0 for none, null when unknown.</param>
+/// <param name="DiscardedFrom">Where the WAL that would be lost begins; null when none would be, or unknown.</param>
+/// <param name="DiscardedTo">Where it ends.</param>
+/// <param name="KeepCopy">True when what is lost is to be kept beside the data directory.</param>
+internal sealed record RejoinPlan(
+    RejoinMethod Method, string Why, Lsn? Fork = null, int? DiscardedTimeline = null, long? DiscardedBytes = null,
+    Lsn? DiscardedFrom = null, Lsn? DiscardedTo = null, bool KeepCopy = false);
+
+/// <summary>How a node becomes a standby again.</summary>
+internal enum RejoinMethod
+{
+    /// <summary>Not at all, as things are.</summary>
+    Impossible = 0,
+
+    /// <summary>It only follows: nothing of its WAL is in the way.</summary>
+    Follow,
+
+    /// <summary>pg_rewind takes back what only this node has.</summary>
+    Rewind,
+
+    /// <summary>A new base backup takes the place of its data directory.</summary>
+    Clone,
+}

@@ -1,0 +1,81 @@
+namespace PgCluster.Engine.Replication;
+
+/// <summary>Which physical slots a server keeps, and through which one a standby streams.</summary>
+internal static class SlotRule
+{
+    /// <summary>
+    /// The nodes for which this server keeps WAL: every other one. A leader leaves out who does not stream and would make it keep more than
+    /// the limit, until he streams again: a disk that is full is worse than a new copy.
+    /// </summary>
+    /// <param name="server">Its server.</param>
+    /// <param name="givenUp">Who was left out before.</param>
+    public static IReadOnlyList<string> Kept(ClusterConfig config, string self, PostgresStatus server, IReadOnlySet<string> givenUp)
+    {
+        return !config.Rejoin.Slots ? [] : [.. config.Nodes.Select(n => n.Name).Where(n => n != self && !IsTooFarBehind(n))];
+
+        bool IsTooFarBehind(string node)
+        {
+            if (server.Role != NodeRole.Primary || server.Standbys.Any(s => s.Name == node))
+            {
+                return false;
+            }
+
+            var slot = server.Slots.FirstOrDefault(s => !s.Logical && s.Name == SlotName.Of(node));
+            return slot is null
+                ? givenUp.Contains(node)
+                : !slot.Active && server.Lsn is { } written && slot.RestartLsn is { } at
+                    && at.BytesBehind(written) > config.Rejoin.SlotWalLimit;
+        }
+    }
+
+    /// <summary>True when the server's slots are not those of <paramref name="kept"/>.</summary>
+    public static bool Differ(PostgresStatus server, IReadOnlyCollection<string> kept)
+    {
+        var there = server.Slots.Where(s => !s.Logical && SlotName.IsOfNode(s.Name)).ToArray();
+        return there.Any(s => s.RestartLsn is null)
+            || !there.Select(s => s.Name).ToHashSet(StringComparer.Ordinal).SetEquals(kept.Select(SlotName.Of));
+    }
+
+    /// <summary>
+    /// The slot of the leader that <paramref name="self"/> is to stream through, when the leader keeps one for it; empty for none, for a
+    /// slot that is not there ends streaming. Null, for no change, while the standby uses an operator's slot that the leader has too.
+    /// </summary>
+    public static string? ToStreamThrough(
+        ClusterConfig config, string self, PostgresStatus server, IReadOnlyList<ReplicationSlot> leaderSlots)
+    {
+        var own = config.Rejoin.Slots && HasSlotOf(self, leaderSlots) ? SlotName.Of(self) : null;
+        return !HasForeignSlot(server) ? own ?? "" : leaderSlots.Any(s => s.Name == server.UpstreamSlot) ? null : own;
+    }
+
+    /// <summary>
+    /// Advances the primary's idle slots whose nodes stream through another slot or none. They would retain WAL without limit.
+    /// </summary>
+    public static IEnumerable<SlotChange> Bypassed(ClusterConfig config, PostgresStatus primary) =>
+        from node in config.Nodes
+        where config.Rejoin.Slots
+        let flushed = primary.Standbys.Where(s => s.Name == node.Name).Min(s => s.FlushLsn)
+        from slot in primary.Slots
+        where slot.Name == SlotName.Of(node.Name) && !slot.Active && slot.RestartLsn < flushed
+        select new SlotChange.Advance(slot.Name, flushed!.Value);
+
+    /// <summary>True when one of these slots is the node's and retains WAL.</summary>
+    public static bool HasSlotOf(string node, IReadOnlyList<ReplicationSlot> slots) =>
+        slots.Any(s => s is { Logical: false, RestartLsn: not null } && s.Name == SlotName.Of(node));
+
+    /// <summary>True when the node's slot on this server is in use.</summary>
+    public static bool HasActiveSlotOf(string node, PostgresStatus upstream) =>
+        upstream.Slots.Any(s => s is { Logical: false, Active: true } && s.Name == SlotName.Of(node));
+
+    /// <summary>The standbys that their agents still have to connect to a slot, on the primary or on another standby.</summary>
+    public static string[] AwaitingSlot(IReadOnlyCollection<string> standbys, IReadOnlyList<NodeReport> reports) =>
+    [
+        .. from report in reports
+           let server = report.Postgres
+           where standbys.Contains(report.Name) && server is not { Role: NodeRole.Primary, State: NodeState.Running }
+           where !server.IsReplayingDelayed && !HasForeignSlot(server) && !reports.Any(r => HasActiveSlotOf(report.Name, r.Postgres))
+           select report.Name,
+    ];
+
+    /// <summary>True when the standby streams through a slot that is none of ours.</summary>
+    public static bool HasForeignSlot(PostgresStatus server) => server.UpstreamSlot is { Length: > 0 } present && !SlotName.IsOurs(present);
+}

@@ -1,0 +1,322 @@
+using System.Globalization;
+using System.Text.Json;
+
+namespace PgCluster.Engine.Replication;
+
+/// <summary>
+/// Follows <see cref="RoleRule"/> on paper until nothing is left to do, and says of each member why it ends where it does.
+/// </summary>
+internal static class RolePlanner
+{
+    /// <summary>Who would do in a candidate's place: as many as are named.</summary>
+    private const int Alternatives = 3;
+
+    /// <summary>The changes to the roles asked for.</summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>: a number is out of range, or a name is missing or there twice. <see cref="Reason.NoPrimary"/>:
+    /// no member is the primary, or it is offline. <see cref="Reason.SplitBrain"/>: more than one is.
+    /// </exception>
+    public static RolePlan Balance(IReadOnlyList<RoleMember> members, RoleRequest request)
+    {
+        var draft = new Draft(members, request);
+        draft.Balance();
+        return draft.ToPlan(null);
+    }
+
+    /// <summary>The changes after which a member has no role and can be stopped.</summary>
+    /// <param name="request">What is asked for; its numbers do not matter here.</param>
+    /// <param name="node">The member that hands over.</param>
+    /// <exception cref="PgClusterException">
+    /// As <see cref="Balance"/>, and <see cref="Reason.NodeNotFound"/>: there is no such member.
+    /// </exception>
+    public static RolePlan Handover(IReadOnlyList<RoleMember> members, RoleRequest request, string node)
+    {
+        var draft = new Draft(members, request);
+        draft.Handover(node);
+        return draft.ToPlan(node);
+    }
+
+    private sealed class Draft
+    {
+        private readonly IReadOnlyList<RoleMember> _before;
+        private readonly RoleMember[] _after;
+        private readonly Dictionary<string, int> _places;
+        private readonly RoleRequest _request;
+        private readonly List<RoleChange> _changes = [];
+        private readonly List<string> _warnings = [];
+        private readonly Dictionary<MemberRole, (NodePreference Preference, RankingKey Taken)> _last = [];
+        private bool _isComplete = true;
+
+        public Draft(IReadOnlyList<RoleMember> members, RoleRequest request)
+        {
+            _request = request;
+            Check(request.Voters >= 1, "the number of Voter nodes must be at least 1, because it includes the primary");
+            Check(request.StandBys >= 0, "the number of StandBy nodes cannot be negative");
+            Check(request.MaxSteps >= 1, "the maximum number of changes must be at least 1");
+            _places = new Dictionary<string, int>(members.Count, StringComparer.Ordinal);
+            for (var i = 0; i < members.Count; i++)
+            {
+                Check(members[i].Name.Length > 0, "every member must have a name");
+                Check(_places.TryAdd(members[i].Name, i), $"{members[i].Name} is listed twice");
+            }
+
+            // The primary is always a Voter, regardless of its stated role, because it has every commit.
+            _before = [.. members.Select(m => m.IsPrimary ? m with { Role = MemberRole.Voter } : m)];
+            _after = [.. _before];
+            switch (_after.Where(m => m.IsPrimary).ToArray())
+            {
+                case []:
+                    throw new PgClusterException(
+                        Reason.NoPrimary, "cannot plan replication roles, because no member is the primary");
+                case [{ IsOnline: false } gone]:
+                    throw new PgClusterException(
+                        Reason.NoPrimary, $"cannot plan replication roles while the primary {gone.Name} is offline")
+                    {
+                        Target = gone.Name
+                    };
+                case { Length: > 1 } several:
+                    throw new PgClusterException(
+                        Reason.SplitBrain, $"more than one member is a primary: {string.Join(", ", several.Select(m => m.Name))}");
+            }
+        }
+
+        public void Balance()
+        {
+            for (var decision = Next(); !decision.IsNone; decision = Next())
+            {
+                if (_changes.Count == _request.MaxSteps)
+                {
+                    _isComplete = false;
+                    _warnings.Add(string.Create(
+                        CultureInfo.InvariantCulture, $"more than {_request.MaxSteps} changes are needed; the next plan has the rest"));
+                    break;
+                }
+
+                Assign(decision);
+            }
+
+            Join();
+            if (_isComplete)
+            {
+                WarnOfVoters();
+            }
+
+            RoleDecision Next() => RoleRule.Adjust(_after, _request, 1 + Alternatives);
+        }
+
+        public void Handover(string node)
+        {
+            if (!_places.TryGetValue(node, out var place))
+            {
+                throw new PgClusterException(
+                    Reason.NodeNotFound,
+                    $"there is no member '{node}'; the members are {string.Join(", ", _before.Select(m => m.Name))}") { Target = node };
+            }
+
+            var own = _after[place];
+            var given = RoleRule.Handover(_after, node);
+            if (!given.IsNone)
+            {
+                Assign(given with { Candidates = [.. given.Candidates.Take(1 + Alternatives)] });
+            }
+
+            if (own.IsPrimary && !MovePrimary(own))
+            {
+                _warnings.Add($"{node} stays the primary, because no other synchronous candidate is online");
+                return;
+            }
+
+            if (own.Role == MemberRole.Spare)
+            {
+                return;
+            }
+
+            if (given.IsNone && own.Role == MemberRole.Voter && _request.Mode == RoleMode.Strict)
+            {
+                _warnings.Add($"{node} stays a synchronous candidate, because no node can replace it; stopping it could block commits");
+                return;
+            }
+
+            var degrades = given.IsNone && own.Role == MemberRole.Voter;
+            Change(
+                _places[node], MemberRole.Spare,
+                given.IsNone
+                    ? $"{node} is drained, and no node can replace it"
+                    : $"{node} is drained, and {given.Candidates[0]} replaces it",
+                degrades, []);
+        }
+
+        public RolePlan ToPlan(string? handsOver)
+        {
+            _warnings.InsertRange(0, _changes.Where(c => c.Degrades).Select(c => c.Why));
+            var reasons = new Dictionary<string, string>(StringComparer.Ordinal);
+            foreach (var change in _changes)
+            {
+                reasons[change.Node] = change.Why;
+            }
+
+            var census = new RoleCount(_after);
+            return new RolePlan
+            {
+                Primary = _before.First(m => m.IsPrimary).Name,
+                HandsOver = handsOver,
+                Request = _request,
+                Changes = [.. _changes.Select((c, i) => c with { Step = i + 1 })],
+                Members = [.. _after.Select((m, i) => new RoleVerdict
+                {
+                    Node = m.Name,
+                    IsPrimary = m.IsPrimary,
+                    Before = _before[i].Role,
+                    After = m.Role,
+                    IsOnline = m.IsOnline,
+                    FailureDomain = m.FailureDomain,
+                    Weight = m.Weight,
+                    Why = reasons.TryGetValue(m.Name, out var why) ? why : Explain(m, census),
+                })],
+                IsComplete = _isComplete,
+                Warnings = _warnings,
+            };
+        }
+
+        private static void Check(bool holds, string what)
+        {
+            if (!holds)
+            {
+                throw new PgClusterException(Reason.InvalidArgument, what);
+            }
+        }
+
+        private void Assign(RoleDecision decision)
+        {
+            var place = _places[decision.Candidates[0]];
+            if (decision.Preference is { } preference)
+            {
+                _last[decision.Role] = (preference, RoleRule.Merits(_after[place]));
+            }
+
+            Change(place, decision.Role, decision.Why, decision.Degrades, [.. decision.Candidates.Skip(1)]);
+        }
+
+        private void Change(int place, MemberRole to, string why, bool degrades, IReadOnlyList<string> otherwise)
+        {
+            var member = _after[place];
+            _changes.Add(
+                new RoleChange { Node = member.Name, From = member.Role, To = to, Why = why, Degrades = degrades, Otherwise = otherwise });
+            _after[place] = member with { Role = to };
+        }
+
+        private bool MovePrimary(RoleMember leaver)
+        {
+            string[] voters = [.. _after.Where(m => m.Name != leaver.Name && RoleCount.CountsAsVoter(m))
+                .OrderBy(RoleRule.Merits, NodePreference.InPlaceOf(leaver.FailureDomain)).Take(1 + Alternatives).Select(m => m.Name)];
+            if (voters.Length == 0)
+            {
+                return false;
+            }
+
+            _changes.Add(new RoleChange
+            {
+                Kind = RoleChangeKind.MovePrimary,
+                Node = voters[0],
+                From = MemberRole.Voter,
+                To = MemberRole.Voter,
+                Why = $"{leaver.Name} is drained, and {voters[0]} becomes the primary",
+                Otherwise = voters[1..],
+            });
+            _after[_places[leaver.Name]] = leaver with { IsPrimary = false };
+            _after[_places[voters[0]]] = _after[_places[voters[0]]] with { IsPrimary = true };
+            return true;
+        }
+
+        /// <summary>
+        /// A voter that ends as a non-voting standby goes there at once: between the two it would stop streaming only to begin again.
+        /// </summary>
+        private void Join()
+        {
+            for (var i = 0; i < _changes.Count; i++)
+            {
+                var first = _changes[i];
+                var second = first is { From: MemberRole.Voter, To: MemberRole.Spare }
+                    ? _changes.FindIndex(i + 1, c => c.Node == first.Node)
+                    : -1;
+                if (second >= 0 && _changes[second].To == MemberRole.StandBy)
+                {
+                    _changes[i] = first with { To = MemberRole.StandBy, Why = $"{first.Why}; {_changes[second].Why}" };
+                    _changes.RemoveAt(second);
+                }
+            }
+        }
+
+        private void WarnOfVoters()
+        {
+            var voters = new RoleCount(_after).Voters;
+            if (RoleRule.IsTooSmall(_after, _request))
+            {
+                _warnings.Add(RoleRule.TooSmall(_after.Length, _request));
+            }
+            else if (voters < _request.Voters)
+            {
+                _warnings.Add(string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"the cluster has only {voters} of {_request.Voters} requested synchronous candidates, and no other node is eligible"));
+            }
+
+            _warnings.AddRange(_after.Where(m => m is { Role: MemberRole.Voter, IsOnline: false })
+                .Select(m => $"{m.Name} is offline but stays a synchronous candidate, because no node can replace it"));
+        }
+
+        private string Explain(RoleMember member, RoleCount census)
+        {
+            if (member.IsPrimary)
+            {
+                return "is the primary";
+            }
+
+            if (member.Role == MemberRole.Voter)
+            {
+                return member.IsOnline
+                    ? "is already a synchronous candidate"
+                    : "is offline but stays a synchronous candidate, because no node can replace it";
+            }
+
+            if (!member.IsOnline)
+            {
+                return member.Role == MemberRole.StandBy
+                    ? "is offline but stays a StandBy, because no node can replace it"
+                    : "is offline";
+            }
+
+            if (member.Suspended is { } suspended)
+            {
+                return $"is {suspended}";
+            }
+
+            var voter = member.NoFailover ? "no_failover is set"
+                : member.NoSync ? "no_sync or replicate_from is set"
+                : RoleRule.IsTooSmall(_after, _request) ? RoleRule.TooSmall(_after.Length, _request)
+                : After(MemberRole.Voter, member) ?? Enough(census.Voters);
+            return member.Role == MemberRole.StandBy
+                ? $"stays a StandBy; not a synchronous candidate, because {voter}"
+                : $"not a synchronous candidate, because {voter}; not a StandBy, because " + (RoleRule.IsTooSmall(_after, _request)
+                    ? "the cluster is too small"
+                    : After(MemberRole.StandBy, member) ?? Enough(census.StandBys));
+        }
+
+        /// <summary>
+        /// What put the last one that was given this role before a member that could have had it; null when it was given to nobody.
+        /// </summary>
+        private string? After(MemberRole role, RoleMember member) =>
+            _last.TryGetValue(role, out var last) ? last.Preference.Why(last.Taken, RoleRule.Merits(member)) : null;
+
+        private static string Enough(int count) => string.Create(CultureInfo.InvariantCulture, $"the cluster already has {count}");
+    }
+}
+
+/// <summary>A plan on its way from the leader to whoever asked.</summary>
+internal static class RolePlanJson
+{
+    public static string ToJson(RolePlan plan) => JsonSerializer.Serialize(plan, EngineJson.Default.RolePlan);
+
+    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    public static RolePlan? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.RolePlan);
+}

@@ -1,0 +1,244 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Replication;
+
+/// <summary>
+/// Applies <see cref="SynchronousPolicyRule"/> on the leader, one step per round, and chooses the initial synchronous_standby_names of a
+/// new leader.
+/// </summary>
+/// <param name="isVoter">Whether a node is a synchronous candidate.</param>
+internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<string, bool> isVoter, TimeProvider time, ILogger logger)
+{
+    private readonly NodeConfig _self = node.Self;
+    private readonly StandbyWatch _standbys = new(node.Self, node.Config, node.IsHealthy, node.IsSuspended, isVoter, node.IsCutOff, time);
+    private (string Names, int Timeline, string? System) _seen;
+    private long _seenAt;
+    private bool _isAlone;
+    private Lsn? _aloneSince;
+    private volatile string? _written;
+
+    // On a hung disk, a write outlasts its round. The recorded policy must cover that write's list until it has finished.
+    private Task _writing = Task.CompletedTask;
+    private bool _isOverdue;
+
+    /// <summary>Decides this round's step. Write the step's record to etcd before calling <see cref="EnforceAsync"/>.</summary>
+    /// <param name="server">The leader's server.</param>
+    /// <param name="recorded">The recorded policy.</param>
+    /// <param name="isFailingOver">See <see cref="SynchronousSituation.IsFailingOver"/>.</param>
+    public SynchronousStep Decide(PostgresStatus server, SynchronousPolicyRecord? recorded, bool isFailingOver)
+    {
+        if (!_writing.IsCompleted)
+        {
+            return new SynchronousStep(null, null, "the previous change of synchronous_standby_names is still being written");
+        }
+
+        if (_seen.Timeline != server.Timeline)
+        {
+            _standbys.Clear();
+        }
+
+        // When a probe shows a new list, every backend has been signaled, but may still be acknowledging one last commit under the old
+        // list.
+        var shown = (server.SynchronousStandbyNames, server.Timeline, server.SystemIdentifier);
+        if (_seen != shown)
+        {
+            (_seen, _seenAt, _isAlone, _aloneSince) = (shown, time.GetTimestamp(), false, null);
+        }
+        else if (_aloneSince is null)
+        {
+            // Use the position of the following round, because this round's probe may predate the end of the wait.
+            _aloneSince = _isAlone ? server.Lsn : null;
+            _isAlone = time.GetElapsedTime(_seenAt) >= node.Config.Agent.ProbeInterval;
+        }
+
+        return SynchronousPolicyRule.Next(new SynchronousSituation(
+            node.Config.Synchronous, _self.Name, _self.FailureDomain, server, recorded, _aloneSince,
+            _written == server.SynchronousStandbyNames, _standbys.Look(server))
+        {
+            Places = node.Config.Roles.Voters - 1,
+            IsFailingOver = isFailingOver,
+        });
+    }
+
+    /// <summary>Restarts the standbys' timers. Called when the leader's server is restarted.</summary>
+    public void ExpectStandbys() => _standbys.Clear();
+
+    /// <summary>Writes the step's list to PostgreSQL, if it has one. Returns true if the next round should start immediately.</summary>
+    public async Task<bool> EnforceAsync(SynchronousStep step, CancellationToken cancellationToken)
+    {
+        if (_isOverdue && _writing.IsCompleted)
+        {
+            // Its error, if it has one, has not been reported yet.
+            _isOverdue = false;
+            await _writing;
+        }
+
+        if (step.Enforce is { } list)
+        {
+            _writing = Task.Run(() => WriteAsync(list, step.Why, cancellationToken), CancellationToken.None);
+            try
+            {
+                await _writing.WaitAsync(node.Config.Health.FailoverTimeout / 2, time, cancellationToken);
+            }
+            catch (TimeoutException)
+            {
+                _isOverdue = true;
+                throw StillWriting();
+            }
+        }
+
+        return !step.IsNothing;
+    }
+
+    /// <summary>
+    /// Sets and returns the initial list of a standby that is about to be promoted, so that it applies to the very first commit. In manual
+    /// mode the standby keeps its own list if that is usable.
+    /// </summary>
+    /// <param name="before">The standby.</param>
+    /// <param name="voters">The standbys that are available; null for those that the observers do not report as unhealthy.</param>
+    /// <param name="cancellationToken">Safe to cancel, because the list has no effect on a standby.</param>
+    public async Task<SynchronousList> PrepareAsync(
+        PostgresStatus before, ClusterState state, IReadOnlyList<string>? voters, CancellationToken cancellationToken)
+    {
+        if (!_writing.IsCompleted)
+        {
+            throw StillWriting();
+        }
+
+        var present = SynchronousList.Parse(before.SynchronousStandbyNames);
+        var own = Inherited(present, node.Config, _self, IsThere, state.Synchronous)
+            ?? First(present, node.Config, _self, IsThere, state.SuspendedNodes.ContainsKey, isVoter, state.LastLeader?.Node);
+        if (!own.IsSameAs(present))
+        {
+            await SetAsync(own, cancellationToken);
+        }
+
+        return own;
+
+        bool IsThere(string name) => voters?.Contains(name, StringComparer.Ordinal) ?? node.IsHealthy(name) != false;
+    }
+
+    /// <summary>
+    /// Writes the first list of replacing data that has a standby's configuration, and returns its record. The server is stopped, so
+    /// its list is unknown, and every other node is expected to be reinitialized.
+    /// </summary>
+    public async Task<SynchronousPolicyRecord> PrepareReplacementAsync(
+        PostgresStatus server, ClusterState state, CancellationToken cancellationToken)
+    {
+        var own = Inherited(SynchronousList.None, node.Config, _self, _ => true, state.Synchronous)
+            ?? First(SynchronousList.None, node.Config, _self, _ => true, state.SuspendedNodes.ContainsKey, isVoter, null);
+        await (_writing.IsCompleted ? SetAsync(own, cancellationToken) : throw StillWriting());
+        return own.Of(_self.Name, server.Timeline).Before(state.Synchronous?.EndedAt(WalPosition.Of(server)));
+    }
+
+    /// <summary>
+    /// In manual mode, the list for a standby whose own list is unusable; null if it keeps its own. Some tools set the list only on the
+    /// primary, and a base backup copies the primary's list, which may name too few nodes other than this one.
+    /// </summary>
+    internal static SynchronousList? Inherited(
+        SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, SynchronousPolicyRecord? recorded)
+    {
+        string[] others = [.. config.Nodes.Where(n => n.Name != self.Name && n.MayBeSynchronous).Select(n => n.Name)];
+        var isTooShort = present.Of(self.Name, 0).Members([.. config.Nodes.Select(n => n.Name)]).Count < present.Count;
+        return config.Synchronous.Mode != SynchronousMode.Manual ? null
+            : isTooShort && others.Length >= present.Count ? new(SynchronousMethod.Any, present.Count, others)
+            : present.Count == 0 && recorded is { Count: > 0 and var count } && others.Count(IsExpected) >= count
+                ? new(SynchronousMethod.Any, count, others)
+            : null;
+
+        // An inherited list must not make commits wait for the lost leader. A standby that only missed the vote is still expected.
+        bool IsExpected(string node) => node != recorded!.Primary || isThere(node);
+    }
+
+    /// <summary>
+    /// The initial list of a new leader. The last leader, which has yet to rejoin, is included only if there are too few other standbys.
+    /// </summary>
+    internal static SynchronousList First(
+        SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, Func<string, bool> isSuspended,
+        Func<string, bool> isVoter, string? lastLeader)
+    {
+        if (config.Synchronous.Mode == SynchronousMode.Manual)
+        {
+            return present;
+        }
+
+        var others = With(n => n.Name != lastLeader && isThere(n.Name));
+        return others.Count >= config.Synchronous.Standbys ? others : With(n => isThere(n.Name));
+
+        // If commits must wait for a node that did not vote, any other node is more likely to respond than the lost leader.
+        bool IsLost(NodeConfig node) => node.Name == lastLeader && !isThere(node.Name);
+
+        SynchronousList With(Func<NodeConfig, bool> isAvailable) => SynchronousPolicyRule.Choose(
+            config.Synchronous, self.FailureDomain,
+            [.. config.Nodes.Where(n => n.Name != self.Name).Select(n => new SynchronousStandby(
+                n.Name, n.FailureDomain, IsLost(n) ? int.MinValue : n.Weight, n.MayBeSynchronous,
+                isAvailable(n) ? TimeSpan.MaxValue : null,
+                isAvailable(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero)
+            {
+                IsSuspended = isSuspended(n.Name),
+                IsVoter = isVoter(n.Name) && !IsLost(n),
+                Priority = IsLost(n) ? 0 : n.SyncPriority,
+            })],
+            SynchronousList.None, config.Roles.Voters - 1);
+    }
+
+    private PgClusterException StillWriting() =>
+        new(Reason.StepTimeout, $"a change of synchronous_standby_names on {_self.Name} has not finished; the server or its disk is slow");
+
+    /// <summary>A write that fails may still have changed the file, and then takes effect at a later reload.</summary>
+    private async Task SetAsync(SynchronousList list, CancellationToken cancellationToken)
+    {
+        _written = null;
+        await node.Server.Settings.SetSynchronousStandbysAsync(list.Text, cancellationToken);
+        _written = list.Text;
+    }
+
+    private async Task WriteAsync(SynchronousList list, string why, CancellationToken cancellationToken)
+    {
+        var (began, clock) = (time.GetUtcNow(), time.GetTimestamp());
+        await SetAsync(list, cancellationToken);
+        if (list.Text != _seen.Names)
+        {
+            await RecordAsync(list, why, began, time.GetElapsedTime(clock), cancellationToken);
+        }
+    }
+
+    private async Task RecordAsync(
+        SynchronousList list, string why, DateTimeOffset began, TimeSpan took, CancellationToken cancellationToken)
+    {
+        var isShort = list.Count < node.Config.Synchronous.Standbys && node.Config.Synchronous.Mode == SynchronousMode.Availability;
+        if (isShort)
+        {
+            LogShort(_self.Name, why);
+        }
+        else
+        {
+            LogChanged(_self.Name, why);
+        }
+
+        var report = new OperationReport
+        {
+            Id = Guid.CreateVersion7(began).ToString("n"),
+            Kind = OperationKinds.Synchronous,
+            Cluster = node.Config.Name,
+            Outcome = OperationOutcome.Succeeded,
+            OldPrimary = _self.Name,
+            NewPrimary = _self.Name,
+            Timeline = _seen.Timeline,
+            Why = why,
+            Actor = $"agent of {_self.Name}",
+            StartedAt = began,
+            DurationSeconds = took.TotalSeconds,
+            Steps = [new StepReport(isShort ? "degrade" : "change", StepPhase.Run, _self.Name, 0, took.TotalSeconds, true, why)],
+        };
+        await OperationHistory.AddAsync(node.Store, report, cancellationToken);
+    }
+
+    [LoggerMessage(2140, LogLevel.Warning, "{Node} has too few synchronous standbys: {Why}")]
+    private partial void LogShort(string node, string why);
+
+    [LoggerMessage(2141, LogLevel.Information, "Changed synchronous_standby_names on {Node}: {Why}")]
+    private partial void LogChanged(string node, string why);
+}

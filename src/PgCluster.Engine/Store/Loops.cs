@@ -1,0 +1,36 @@
+using System.Runtime.CompilerServices;
+using System.Threading.Channels;
+
+namespace PgCluster.Engine.Store;
+
+/// <summary>Several endless loops as one stream.</summary>
+internal static class Loops
+{
+    /// <summary>
+    /// What the loops write to <paramref name="channel"/>. Ends quietly with the token, or with the error of the first loop that fails; no
+    /// loop outlives the enumeration.
+    /// </summary>
+    public static async IAsyncEnumerable<T> MergeAsync<T>(
+        Channel<T> channel, Func<CancellationToken, IEnumerable<Task>> start, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var loops = Task.WhenAll(start(stop.Token).Select(async loop =>
+        {
+            await loop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            channel.Writer.TryComplete(
+                loop.Exception?.InnerException ?? (stop.IsCancellationRequested ? null : new TaskCanceledException(loop)));
+        }));
+        try
+        {
+            await foreach (var item in channel.Reader.ReadAllAsync(CancellationToken.None))
+            {
+                yield return item;
+            }
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await loops;
+        }
+    }
+}

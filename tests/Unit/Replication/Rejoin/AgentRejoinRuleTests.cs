@@ -1,0 +1,41 @@
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Replication;
+
+namespace PgCluster.Tests.Unit.Rejoin;
+
+/// <summary>What an agent may discard without an operator. The leader left timeline 1 at 100, and is at 500 on timeline 2.</summary>
+public sealed class AgentRejoinRuleTests
+{
+    private static readonly RejoinUpstream Leader = new("pg02", "1", new TimelineHistory(2, [new(1, new Lsn(100))]), new Lsn(500));
+
+    [Theory]
+    // The failover gave up the rest of timeline 1.
+    [InlineData(1, 0, 200, 1, RejoinMethod.Rewind)]
+    [InlineData(2, 100, 500, 1, RejoinMethod.Follow)]
+    // The leader has lost WAL of its own timeline.
+    [InlineData(2, 100, 600, int.MaxValue, RejoinMethod.Impossible)]
+    // A timeline that the leader does not know: given up only if etcd, or this agent, says so.
+    [InlineData(3, 90, 600, 1, RejoinMethod.Impossible)]
+    [InlineData(3, 90, 600, 3, RejoinMethod.Rewind)]
+    [InlineData(2, 90, 600, 1, RejoinMethod.Impossible)]
+    [InlineData(2, 90, 600, 2, RejoinMethod.Clone)]
+    internal void Only_wal_that_a_promotion_gave_up_is_discarded(
+        int timeline, ulong forkedAt, ulong walEnd, int replaced, RejoinMethod expected)
+    {
+        var situation = Situation(new TimelineHistory(timeline, timeline == 1 ? [] : [new(1, new Lsn(forkedAt))]), walEnd);
+
+        Assert.Equal(expected, RejoinRule.DecideForAgent(situation, new RejoinOptions(), replaced, hasRewrittenWal: false).Method);
+        Assert.NotEqual(RejoinMethod.Impossible, RejoinRule.Decide(situation, new RejoinOptions()).Method);
+    }
+
+    [Theory]
+    [InlineData(true, RejoinMethod.Clone)]
+    [InlineData(false, RejoinMethod.Impossible)]
+    internal void A_node_that_has_rewritten_wal_needs_a_base_backup(bool allowed, RejoinMethod expected) => Assert.Equal(
+        expected,
+        RejoinRule.DecideForAgent(
+            Situation(new TimelineHistory(1, []), 50), new RejoinOptions { AllowClone = allowed }, 1, hasRewrittenWal: true).Method);
+
+    private static RejoinSituation Situation(TimelineHistory history, ulong walEnd) =>
+        new(new RejoinNode { SystemIdentifier = "1", History = history, WalEnd = new Lsn(walEnd), CanBeRewound = true }, Leader);
+}
