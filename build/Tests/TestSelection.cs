@@ -42,7 +42,7 @@ sealed record TestSelection
     public static async Task<TestSelection> ParseAsync(
         string[] words, Repository repository, TextWriter log, CancellationToken cancellationToken)
     {
-        var areas = TestAreas.All(repository.Path("tests"));
+        var tests = repository.Path("tests");
         switch (words)
         {
             case []:
@@ -56,18 +56,19 @@ sealed record TestSelection
             case ["--all" or "--soak", .. var parts]:
                 return new() { Depth = words[0] == "--all" ? TestDepth.All : TestDepth.Soak, Parts = TestPart.Select(parts) };
             case ["--changed"]:
-                var changed = (await ChangedFiles.FindAsync(repository, log, cancellationToken)).SelectMany(f => TestAreas.Of(f, areas))
-                    .Distinct().Order(StringComparer.Ordinal).ToList();
+                var changed = (await ChangedFiles.FindAsync(repository, log, cancellationToken))
+                    .SelectMany(file => TestAreas.TouchedBy(tests, file)).Distinct().Order(StringComparer.Ordinal).ToList();
                 log.WriteLine($"changed areas: {string.Join(", ", changed.DefaultIfEmpty("none"))}");
                 return new() { HasTour = true, Depth = TestDepth.Quick, Areas = changed };
             case ["--for", _, ..]:
-                return new() { Areas = [.. words[1..].SelectMany(w => w.Split(',', StringSplitOptions.RemoveEmptyEntries)).Select(Area)] };
+                var names = words[1..].SelectMany(word => word.Split(',', StringSplitOptions.RemoveEmptyEntries));
+                return new() { Areas = [.. names.SelectMany(Areas).Distinct()] };
             default:
                 throw new BuildException($"test does not take '{string.Join(' ', words)}'; run './build.sh help' for its options");
         }
 
-        string Area(string name) => areas.FirstOrDefault(area => area.Equals(name, StringComparison.OrdinalIgnoreCase))
-            ?? throw new BuildException($"there is no area '{name}'; the areas are {string.Join(", ", areas)}");
+        string[] Areas(string name) => TestAreas.Named(tests, name) is [_, ..] areas ? areas : throw new BuildException(
+            $"there is no area '{name}'; the areas are {string.Join(", ", TestAreas.In(tests, "Unit", "Integration"))}");
     }
 }
 

@@ -17,7 +17,7 @@ sealed class XunitSuite(Repository repository, TestSelection selection, IReadOnl
         string[] filters =
         [
             .. everywhere is { } depth ? [$"/[{Traits(depth)}]"] : Array.Empty<string>(),
-            .. selection.Areas.Where(area => Directory.Exists(repository.Path("tests", "Unit", area)))
+            .. selection.Areas.Where(area => TestAreas.HasUnitTests(repository.Path("tests"), area))
                 .SelectMany(area => Filters("Unit", area, Traits(TestDepth.All))),
         ];
         return filters.Length == 0
@@ -54,7 +54,7 @@ sealed class XunitSuite(Repository repository, TestSelection selection, IReadOnl
         var timeout = selection.JobTimeout * (isBackground ? 4 : 1);
         return new(name, area, (output, token) => RunAsync(name, "Integration", filters, timeout, output, token))
         {
-            Sources = TestAreas.SourcesOf(area),
+            Sources = TestAreas.SourcesOf(repository.Path("tests"), area),
             IsAlone = isTimed,
             IsBackground = isBackground,
             Resource = TestAreas.ResourceOf(area),

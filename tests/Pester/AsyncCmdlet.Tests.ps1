@@ -1,3 +1,4 @@
+# Area: Cmdlets/Module, quick
 BeforeAll {
     . (Join-Path $PSScriptRoot 'Common.ps1')
     $module = Import-Module (Get-PackedModule) -PassThru

@@ -1,3 +1,4 @@
+# Area: Backups
 # The cmdlets and commands for backups and restores, and the examples of their help, on a playground of their own.
 
 BeforeAll {

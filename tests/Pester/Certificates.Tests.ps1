@@ -1,3 +1,4 @@
+# Area: Access, quick
 # New-PgClusterCertificate, without a cluster.
 
 BeforeAll {

@@ -1,3 +1,4 @@
+# Area: Operations, quick
 # On a real cluster: a playground of its own.
 
 BeforeAll {

@@ -1,3 +1,4 @@
+# Area: Cmdlets/Module, quick
 # What holds for every cmdlet, one test each, and clusters by name. Nobody answers at the ports used here.
 
 BeforeAll {

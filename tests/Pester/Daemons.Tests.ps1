@@ -1,3 +1,4 @@
+# Area: Daemons/Upgrade
 # Agents and proxies as processes: who runs what, and how a new version of them comes to work, on a playground of its own.
 
 BeforeAll {

@@ -1,3 +1,4 @@
+# Area: Hosts/Packaging/Install
 # The agent's package for Debian and Ubuntu, unpacked: installing it would change this machine. There is none without the native agent.
 
 BeforeDiscovery {

@@ -1,3 +1,4 @@
+# Area: Cmdlets/Module
 # Runs every example of the help as it is printed: on a playground named demo that is connected, and for switchovers with the URIs $old and $new.
 
 BeforeDiscovery {

@@ -1,3 +1,4 @@
+# Area: Hosts/ExistingHosts
 # Hosts of Hosts/bed.sh that already have a cluster: its adoption and its upgrade.
 
 BeforeDiscovery {

@@ -1,3 +1,4 @@
+# Area: Hosts/HostApplications
 BeforeDiscovery { . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1') }
 
 Describe 'Applications that need a locale and an extension' -Tag Cluster -Skip:(-not (Test-Bed)) {

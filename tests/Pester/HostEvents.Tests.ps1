@@ -1,3 +1,4 @@
+# Area: Hosts
 BeforeDiscovery { . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1') }
 
 Describe 'A cluster on hosts' -Tag Cluster -Skip:(-not (Test-Bed)) {

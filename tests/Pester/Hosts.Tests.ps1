@@ -1,3 +1,4 @@
+# Area: Hosts
 # Clusters on the test bed of Hosts/bed.sh: Debian hosts with systemd, sshd and apt. Each scenario is a script in that folder.
 
 BeforeDiscovery {

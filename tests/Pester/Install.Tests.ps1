@@ -1,3 +1,4 @@
+# Area: Hosts/Packaging/Install, quick
 # What is installed: the package for Install-PSResource, and the copy that a clone installs, each in a home of its own.
 
 BeforeAll {

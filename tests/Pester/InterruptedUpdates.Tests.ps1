@@ -1,3 +1,4 @@
+# Area: Hosts/InterruptedUpdates
 BeforeDiscovery {
     . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
     $possible = Test-Bed

@@ -1,3 +1,4 @@
+# Area: MajorUpgrade
 # Runs docs/how-to/major-upgrade.md and the examples of its cmdlets as they are printed.
 
 BeforeDiscovery {

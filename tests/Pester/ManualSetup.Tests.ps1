@@ -1,3 +1,4 @@
+# Area: Hosts/Packaging/Install
 # The manual setup on the test bed of Hosts/bed.sh.
 
 BeforeDiscovery { . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1') }

@@ -1,3 +1,4 @@
+# Area: Membership
 # Who belongs to a cluster: on a real cluster, a playground of its own.
 
 BeforeAll {

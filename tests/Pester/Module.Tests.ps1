@@ -1,3 +1,4 @@
+# Area: Cmdlets/Module, quick
 BeforeDiscovery {
     . (Join-Path $PSScriptRoot 'Common.ps1')
     $manifest = Import-PowerShellDataFile -Path (Get-PackedModule)

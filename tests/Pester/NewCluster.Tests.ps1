@@ -1,3 +1,4 @@
+# Area: Membership
 # A cluster where there is none: a playground of its own, from which servers, data and what etcd knows are taken away.
 
 BeforeAll {

@@ -1,3 +1,4 @@
+# Area: Pacemaker
 # A runbook on a cluster that Pacemaker holds together: the same cmdlets. As root, where Pacemaker and Corosync are installed.
 
 BeforeDiscovery {

@@ -1,3 +1,4 @@
+# Area: Patroni
 # The cmdlets on a real Patroni cluster of two members, with nothing but its URL. As root, where Patroni is installed.
 
 BeforeDiscovery {

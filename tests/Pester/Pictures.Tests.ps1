@@ -1,3 +1,4 @@
+# Area: Pictures
 # Reports in a real browser, the live view in a real terminal, alert rules and dashboard in promtool: all of one playground, whose story the tests
 # tell in order. The screenshots stay in artifacts/screenshots; with UPDATE_SCREENSHOTS=1 they replace those in docs/images.
 

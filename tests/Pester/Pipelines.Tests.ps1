@@ -1,3 +1,4 @@
+# Area: Cmdlets/Pipelines
 # Pipelines and the supplied runbooks, on two real clusters with equal node names. $a is asynchronous, and is the default session.
 # $b has only a file in the configuration folder.
 

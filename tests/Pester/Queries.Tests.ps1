@@ -1,3 +1,4 @@
+# Area: Checks/Activity/OnCall
 # Invoke-PgQuery, Get-PgActivity and Stop-PgActivity on a cluster with TLS.
 
 BeforeAll {

@@ -1,3 +1,4 @@
+# Area: Checks/Activity/OnCall
 # Each test causes an incident, and runs the command in the remedy of the first failed check, as the person on call would.
 
 BeforeAll {

@@ -1,3 +1,4 @@
+# Area: Replication/Roles
 # Roles that the leader keeps: on a real cluster of four nodes, a playground of its own.
 
 BeforeAll {

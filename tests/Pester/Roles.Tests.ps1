@@ -1,3 +1,4 @@
+# Area: Replication/Roles, quick
 BeforeDiscovery {
     . (Join-Path $PSScriptRoot 'Common.ps1')
     Import-Module (Get-PackedModule)

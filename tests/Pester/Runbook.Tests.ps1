@@ -1,3 +1,4 @@
+# Area: Maintenance
 # The README's first session as it is printed, and then maintenance on the playground that it made.
 
 BeforeAll {

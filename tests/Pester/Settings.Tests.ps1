@@ -1,3 +1,4 @@
+# Area: Settings
 # The cmdlets and commands for settings and pg_hba.conf, on a playground of their own.
 
 BeforeAll {

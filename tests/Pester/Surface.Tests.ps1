@@ -1,3 +1,4 @@
+# Area: Cmdlets/Module, quick
 Describe 'What was released' -Skip:(-not $IsLinux) {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')

@@ -1,3 +1,4 @@
+# Area: Switchover
 # On real databases: pairs of them on the one server of a playground.
 
 BeforeAll {

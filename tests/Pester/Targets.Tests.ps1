@@ -1,3 +1,4 @@
+# Area: Cmdlets/Module
 # Which cluster and nodes a cmdlet changes, on two real clusters with equal node names. Cluster $a is the default and must never change.
 # Conventions.Tests.ps1 tests the same rule on every cmdlet, without servers.
 

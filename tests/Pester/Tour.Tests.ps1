@@ -1,3 +1,4 @@
+# Area: Tour
 # One cluster with TLS, backups and the shipped settings, taken through every cmdlet that a playground can serve. Each step builds on the
 # previous ones. TourCoverageTests in tests/Unit lists the remaining cmdlets.
 

@@ -1,3 +1,4 @@
+# Area: Maintenance
 # The upkeep of single nodes, on a playground of its own: repair, restart, out of service.
 
 BeforeAll {

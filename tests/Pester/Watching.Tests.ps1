@@ -1,3 +1,4 @@
+# Area: Health
 # What watches a cluster and says whether it is sound: on a real cluster, a playground of its own.
 
 BeforeAll {

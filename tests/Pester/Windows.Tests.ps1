@@ -1,3 +1,4 @@
+# Area: Windows
 # The packed module in the Windows build of PowerShell, under Wine, against a playground.
 
 BeforeDiscovery { $canRun = (Get-Command wine -ErrorAction Ignore) -and (Test-Path "$PSHOME/../win/pwsh.exe") }

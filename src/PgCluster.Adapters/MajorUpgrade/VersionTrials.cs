@@ -77,7 +77,7 @@ internal sealed class VersionTrials(ServerInstance server, ServerSql db, Upstrea
     private async Task RemoveAfterAsync(Rehearsal rehearsal, CancellationToken expiry)
     {
         using var held = new ServerInstance.HeldGate(_idle);
-        await Task.Delay(Timeout.InfiniteTimeSpan, server.Time, expiry).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await server.Time.PauseAsync(Timeout.InfiniteTimeSpan, expiry);
         await server.TryAsync("could not remove the files of a rehearsal", () => rehearsal.DisposeAsync().AsTask());
     }
 

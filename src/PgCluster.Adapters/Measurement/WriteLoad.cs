@@ -215,7 +215,7 @@ internal sealed class WriteLoad : IAsyncDisposable
 
             if (_options.PauseBetweenCommits > TimeSpan.Zero)
             {
-                await Task.Delay(_options.PauseBetweenCommits, _time, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await _time.PauseAsync(_options.PauseBetweenCommits, _stop.Token);
             }
         }
     }
@@ -229,8 +229,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             // come all at once.
             var longest = TimeSpan.FromMilliseconds(Math.Max(100, _options.Writers));
             var rest = Math.Min(longest.TotalMilliseconds, FirstRetry.TotalMilliseconds * Math.Pow(2, Math.Min(failures, 16)));
-            await Task.Delay(TimeSpan.FromMilliseconds(rest * (0.5 + (Random.Shared.NextDouble() / 2))), _time, _stop.Token)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _time.PauseAsync(TimeSpan.FromMilliseconds(rest * (0.5 + (Random.Shared.NextDouble() / 2))), _stop.Token);
         }
 
         try
@@ -278,8 +277,7 @@ internal sealed class WriteLoad : IAsyncDisposable
                 }
 
                 last = e;
-                await Task.Delay(TimeSpan.FromMilliseconds(100), _time, budget.Token)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await _time.PauseAsync(TimeSpan.FromMilliseconds(100), budget.Token);
             }
         }
     }
@@ -318,8 +316,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             }
             catch (Exception e) when (IsOfRoute(e))
             {
-                await Task.Delay(TimeSpan.FromMilliseconds(100), _time, budget.Token)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await _time.PauseAsync(TimeSpan.FromMilliseconds(100), budget.Token);
             }
         }
     }

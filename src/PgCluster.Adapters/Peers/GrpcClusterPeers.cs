@@ -29,7 +29,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
 
     public ILeaseGrantor Grantor(string name) => new GrpcLeaseGrantor(new LeaseGrantor.LeaseGrantorClient(Agent(name)));
 
-    public IOperationHost Operations(string name) => new GrpcOperationHost(name, new Protos.V1.OperationHost.OperationHostClient(Agent(name)));
+    public IOperationHost Operations(string name) =>
+        new GrpcOperationHost(name, new Protos.V1.OperationHost.OperationHostClient(Agent(name)));
 
     public ISettingsAgent Settings(string name) => new GrpcSettingsAgent(name, new SettingsAgent.SettingsAgentClient(Agent(name)));
 

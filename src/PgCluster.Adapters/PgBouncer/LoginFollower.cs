@@ -53,7 +53,7 @@ internal sealed partial class LoginFollower(
                 }
             }
 
-            await Task.Delay(time.AlignToTick(Interval), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await time.PauseAsync(time.AlignToTick(Interval), cancellationToken);
         }
     }
 

@@ -66,10 +66,9 @@ internal sealed partial class PgBouncerConsole
             await PreparePauseAsync(cancellationToken);
         }
 
-        while (await QueryAndReadAsync("SHOW POOLS", static (pools, _) => LogsIn(pools), cancellationToken))
-        {
-            await Task.Delay(PollInterval, _time, cancellationToken);
-        }
+        await _time.WaitWhileAsync(
+            async () => await QueryAndReadAsync("SHOW POOLS", static (pools, _) => LogsIn(pools), cancellationToken),
+            PollInterval, cancellationToken);
 
         static bool LogsIn(QueryResult pools) => Enumerable.Range(0, pools.RowCount).Any(row => pools.Number(row, "sv_login") > 0);
     }
@@ -294,10 +293,9 @@ internal sealed partial class PgBouncerConsole
 
     private async Task WaitUntilReleasedAsync(CancellationToken cancellationToken)
     {
-        while (await QueryAndReadAsync("SHOW POOLS", static (pools, _) => HasServersInUse(pools), cancellationToken))
-        {
-            await Task.Delay(PollInterval, _time, cancellationToken);
-        }
+        await _time.WaitWhileAsync(
+            async () => await QueryAndReadAsync("SHOW POOLS", static (pools, _) => HasServersInUse(pools), cancellationToken),
+            PollInterval, cancellationToken);
     }
 
     private static bool HasServersInUse(QueryResult pools)

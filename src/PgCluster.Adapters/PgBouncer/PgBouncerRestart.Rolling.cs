@@ -122,10 +122,10 @@ internal sealed partial class PgBouncerRestart
         var clients = 0;
         try
         {
-            while ((clients = (await PoolerSnapshots.ReadAsync(console, CancellationToken.None)).Clients.Count) > 0 && !drop.IsCompleted)
-            {
-                await Task.Delay(DrainInterval, time, CancellationToken.None);
-            }
+            await time.WaitWhileAsync(
+                async () =>
+                    (clients = (await PoolerSnapshots.ReadAsync(console, CancellationToken.None)).Clients.Count) > 0 && !drop.IsCompleted,
+                DrainInterval, CancellationToken.None);
 
             await console.QueryAsync("SHUTDOWN WAIT_FOR_SERVERS", CancellationToken.None);
         }

@@ -180,7 +180,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
 
         while ((_streams > 0 || !_running.IsEmpty) && !deadline.IsCancellationRequested)
         {
-            await Task.Delay(BetweenLooks, _time, deadline).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _time.PauseAsync(BetweenLooks, deadline);
         }
     }
 
@@ -190,10 +190,9 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     /// </summary>
     public async Task WaitUntilIdleAsync(CancellationToken cancellationToken)
     {
-        while (_running.Values.Any(began => _time.GetElapsedTime(began) > Short))
-        {
-            await Task.Delay(BetweenLooks, _time, cancellationToken);
-        }
+        await _time.WaitWhileAsync(
+            () => _running.Values.Any(began => _time.GetElapsedTime(began) > Short),
+            BetweenLooks, cancellationToken);
     }
 
     /// <summary>
@@ -300,7 +299,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         using var toFinish = new CancellationTokenSource(ToFinish, _time);
         while (!_running.IsEmpty && !toFinish.IsCancellationRequested)
         {
-            await Task.Delay(BetweenLastLooks, _time, toFinish.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _time.PauseAsync(BetweenLastLooks, toFinish.Token);
         }
     }
 

@@ -121,8 +121,7 @@ internal sealed partial class DrainOnStop
             catch (PgClusterException e)
             {
                 LogNotEnded(_node, e.Message);
-                await Task.Delay(_config.Agent.KeyRetryInterval, _time, cancellationToken)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await _time.PauseAsync(_config.Agent.KeyRetryInterval, cancellationToken);
             }
         }
     }

@@ -79,8 +79,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
                 [.. picture, new(), Line.Of($"── {pane.Title} ".PadRight(screen.Width, '─'), Tone.Faint), .. below],
                 Line.Of(clock).Note(age > _interval + TimeSpan.FromSeconds(2) ? $"{(int)age.TotalSeconds} s old" : null, Tone.Warn)
                     .Note("[e]vents  [c]hecks  [h]istory  [f]ailover plan  [q]uit", Tone.Faint));
-            await Task.Delay(TimeSpan.FromMilliseconds(key is null ? 100 : 0), _time, token)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _time.PauseAsync(TimeSpan.FromMilliseconds(key is null ? 100 : 0), token);
         }
     }
 

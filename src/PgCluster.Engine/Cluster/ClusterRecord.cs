@@ -10,7 +10,7 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="SystemIdentifier">PostgreSQL's system identifier, made by initdb and the same on every server of the cluster.</param>
 /// <param name="InitializedAt">When it was written, by the writer's clock.</param>
 /// <param name="By">Who wrote it: user@host, or an agent.</param>
-internal sealed record ClusterRecord(string SystemIdentifier, string Name, DateTimeOffset InitializedAt, string By)
+internal sealed record ClusterRecord(string SystemIdentifier, string Name, DateTimeOffset InitializedAt, string By) : IKeyedRecord
 {
     /// <summary>
     /// Rises whenever an operator replaces the cluster's data. WAL of a later incarnation is newer, whatever its timeline is. This and the
@@ -47,9 +47,5 @@ internal sealed record ClusterRecord(string SystemIdentifier, string Name, DateT
     /// <summary>True when that system identifier is known and not this cluster's.</summary>
     public bool IsForeign(string? systemIdentifier) => systemIdentifier is not null && systemIdentifier != SystemIdentifier;
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.ClusterRecord);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static ClusterRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.ClusterRecord);
+    public static string Key => StoreKeys.Cluster;
 }

@@ -12,10 +12,10 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     private View _view = new(null, null, null);
 
     /// <summary>Who leads.</summary>
-    public LeaderRecord? Leader => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Leader], EngineJson.Default.LeaderRecord);
+    public LeaderRecord? Leader => field ??= Read<LeaderRecord>();
 
     /// <summary>Who led last.</summary>
-    public LastLeader? LastLeader => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.LastLeader], EngineJson.Default.LastLeader);
+    public LastLeader? LastLeader => field ??= Read<LastLeader>();
 
     /// <summary>The leader's latest heartbeat.</summary>
     public StoreEntry? Heartbeat => this[StoreKeys.LeaderHeartbeat];
@@ -29,15 +29,13 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     public SilenceRecord Silences => field ??= SilenceRecord.FromJson(this[StoreKeys.Silences]?.Value);
 
     /// <summary>The decision of the current or last operation.</summary>
-    public OperationDecision? Operation =>
-        field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Operation], EngineJson.Default.OperationDecision);
+    public OperationDecision? Operation => field ??= Read<OperationDecision>();
 
     /// <summary>The synchronous policies in force.</summary>
-    public SynchronousPolicyRecord? Synchronous =>
-        field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Synchronous], EngineJson.Default.SynchronousPolicyRecord);
+    public SynchronousPolicyRecord? Synchronous => field ??= Read<SynchronousPolicyRecord>();
 
     /// <summary>Which database system the cluster is.</summary>
-    public ClusterRecord? Cluster => field ??= _view.Identity ?? EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterRecord);
+    public ClusterRecord? Cluster => field ??= _view.Identity ?? Read<ClusterRecord>();
 
     /// <summary>The policy in force. Null if the last leader's version does not maintain it: each node then follows its file.</summary>
     public IReadOnlyDictionary<string, string>? Policy => _view.Policy ?? (LastLeader?.FilePolicy is null ? null : Cluster?.Policy);
@@ -95,11 +93,16 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
     }
 
+    /// <inheritdoc cref="EngineJson.ReadOrRefuse"/>
+    public T? Read<T>()
+        where T : class, IKeyedRecord => EngineJson.ReadOrRefuse(this[T.Key], JsonRecords.TypeOf<T>());
+
     /// <summary>This state with a policy that overrides the recorded one.</summary>
     public ClusterState WithPolicy(IReadOnlyDictionary<string, string>? newer) => With(_view with { Policy = newer });
 
     /// <summary>This state with the identity that an agent remembers, if etcd has reverted to one that it replaced.</summary>
-    public ClusterState WithIdentity(ClusterRecord? known) => known?.Succeeds(Cluster) == true ? With(_view with { Identity = known }) : this;
+    public ClusterState WithIdentity(ClusterRecord? known) =>
+        known?.Succeeds(Cluster) == true ? With(_view with { Identity = known }) : this;
 
     /// <summary>This state, which adds every key that is read from it to a set.</summary>
     public ClusterState Recording(ISet<string> reads) => With(_view with { Reads = reads });

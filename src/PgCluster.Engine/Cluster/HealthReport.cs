@@ -6,12 +6,9 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="Observer">The observer's name: the node's when it is an agent.</param>
 /// <param name="WrittenAt">When, by the observer's wall clock; for people, no verdict of an agent rests on it.</param>
 /// <param name="Votes">One for each node it has looked at.</param>
-internal sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, IReadOnlyList<HealthVote> Votes)
+internal sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, IReadOnlyList<HealthVote> Votes) : IJsonRecord
 {
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.HealthReport);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    /// <summary>Parses the output of ToJson; null for any other text.</summary>
     public static HealthReport? FromJson(string json) =>
         EngineJson.Read(json, EngineJson.Default.HealthReport) is { Observer.Length: > 0, Votes: not null } read ? read : null;
 }

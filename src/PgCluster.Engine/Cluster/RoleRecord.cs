@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="Primary">The leader that decided.</param>
 /// <param name="Roles">Every member's role; a node that is not here has none yet, and is a spare.</param>
 /// <param name="DecidedAt">When, by that leader's clock.</param>
-internal sealed record RoleRecord(string Primary, IReadOnlyDictionary<string, MemberRole> Roles, DateTimeOffset DecidedAt)
+internal sealed record RoleRecord(string Primary, IReadOnlyDictionary<string, MemberRole> Roles, DateTimeOffset DecidedAt) : IKeyedRecord
 {
     /// <summary>The role of a node.</summary>
     public MemberRole Of(string node) => Roles.GetValueOrDefault(node);
@@ -15,10 +15,9 @@ internal sealed record RoleRecord(string Primary, IReadOnlyDictionary<string, Me
     public bool Says(string primary, IReadOnlyDictionary<string, MemberRole> roles) =>
         Primary == primary && Roles.Count == roles.Count && roles.All(r => Roles.TryGetValue(r.Key, out var own) && own == r.Value);
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RoleRecord);
+    public static string Key => StoreKeys.Roles;
 
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    /// <summary>Parses the output of ToJson; null for any other text.</summary>
     public static RoleRecord? FromJson(string? json) =>
         EngineJson.Read(json, EngineJson.Default.RoleRecord) is { Roles: not null } read ? read : null;
 }

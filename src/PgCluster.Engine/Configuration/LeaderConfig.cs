@@ -11,7 +11,9 @@ internal sealed record LeaderConfig
     /// </summary>
     public bool Failsafe { get; init; }
 
-    /// <summary>Length of the lease that the standbys grant; zero for none. See <see cref="Engine.Leadership.StandbyLeaseTiming"/>.</summary>
+    /// <summary>
+    /// Length of the lease that the standbys grant; zero for none. See <see cref="Engine.Leadership.StandbyLeaseTiming"/>.
+    /// </summary>
     public TimeSpan StandbyLease { get; init; }
 
     /// <summary>Whether a watchdog device resets the machine of a leader that nothing else can stop in time.</summary>

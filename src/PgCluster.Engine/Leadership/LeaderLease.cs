@@ -207,7 +207,7 @@ internal sealed partial class LeaderLease(
         var record = hold.Record with { YieldsTo = operationId, Checkpoint = checkpoint };
         var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
-            [new StoreOperation.Put(StoreKeys.Leader, record.ToJson(), hold.Lease)],
+            [record.Put(hold.Lease)],
             cancellationToken);
         if (commit.Succeeded)
         {
@@ -238,7 +238,7 @@ internal sealed partial class LeaderLease(
         hold.Progress = progress(hold.Progress) with { Unguarded = !Enforced };
         var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
-            [new StoreOperation.Put(StoreKeys.LastLeader, hold.Progress.ToJson()), .. operations],
+            [hold.Progress.Put(), .. operations],
             cancellationToken);
 
         // Disarm only after etcd has recorded that the expiry of the lease no longer proves that the server is down. The lock keeps the
@@ -288,7 +288,7 @@ internal sealed partial class LeaderLease(
                     [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
                     [
                         new StoreOperation.Delete(StoreKeys.Leader),
-                        new StoreOperation.Put(StoreKeys.LastLeader, (hold.Progress with { Left = why }).ToJson())
+                        (hold.Progress with { Left = why }).Put()
                     ],
                     cancellationToken);
                 LogReleased(_node, why);
@@ -355,8 +355,8 @@ internal sealed partial class LeaderLease(
 
     private StoreOperation[] RecordsOf(HeldLease hold, IStoreLease lease) =>
     [
-        new StoreOperation.Put(StoreKeys.Leader, hold.Record.ToJson(), lease),
-        new StoreOperation.Put(StoreKeys.LastLeader, hold.Progress.ToJson()),
+        hold.Record.Put(lease),
+        hold.Progress.Put(),
         new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold)),
     ];
 

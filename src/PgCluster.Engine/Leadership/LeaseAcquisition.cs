@@ -88,7 +88,7 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
             Policy = policy,
         };
         var isStored = record == state.Cluster && state.ObsoleteKeys.Count == 0;
-        return isStored || known.IsForeign(system) ? [] : [new StoreOperation.Put(StoreKeys.Cluster, record.ToJson())];
+        return isStored || known.IsForeign(system) ? [] : [record.Put()];
     }
 
     [LoggerMessage(2114, LogLevel.Warning, "{Refusal}")]

@@ -26,10 +26,9 @@ internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant
             }
             else if (await HasExpiredAsync(last, cancellationToken) && grant.TryRevoke(last))
             {
-                while (grant.Latest is null && grant.Revoked is not null && !await TryDeposeAsync(last, cancellationToken))
-                {
-                    await Task.Delay(last.Timing.RenewalInterval, node.Time, cancellationToken);
-                }
+                await node.Time.WaitWhileAsync(
+                    async () => grant.Latest is null && grant.Revoked is not null && !await TryDeposeAsync(last, cancellationToken),
+                    last.Timing.RenewalInterval, cancellationToken);
             }
         }
     }
@@ -119,7 +118,7 @@ internal sealed partial class LeaseRevocation(NodeContext node, LeaseGrant grant
             [
                 new StoreOperation.Delete(StoreKeys.Leader),
                 new StoreOperation.Delete(StoreKeys.LeaderHeartbeat),
-                new StoreOperation.Put(StoreKeys.LastLeader, (lost with { Left = Why, IsRevoked = true }).ToJson()),
+                (lost with { Left = Why, IsRevoked = true }).Put(),
             ],
             cancellationToken);
         if (commit.Succeeded)

@@ -122,7 +122,7 @@ internal sealed class NodeLeader(
     }
 
     private static StoreOperation[] Record(SynchronousPolicyRecord? policy) =>
-        policy is null ? [] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())];
+        policy is null ? [] : [policy.Put()];
 
     private LastLeader Progress(LastLeader recorded, PostgresStatus status) => recorded with
     {

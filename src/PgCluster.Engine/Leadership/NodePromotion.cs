@@ -98,8 +98,8 @@ internal sealed class NodePromotion(
         return await acquisition.TakeAsync(
             admission, LastLeader.Promoted(name, timeline, standby.Lsn, state.LastLeader),
             [
-                new StoreOperation.Put(StoreKeys.Operation, (decided with { Timeline = timeline }).ToJson()),
-                new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()),
+                (decided with { Timeline = timeline }).Put(),
+                policy.Put(),
             ],
             lease, cancellationToken);
     }
@@ -136,7 +136,7 @@ internal sealed class NodePromotion(
             UpstreamAddress = null
         };
         var revision = await leader.PublishAsync(
-            now, [new StoreOperation.Put(StoreKeys.Operation, (decided with { Timeline = timeline }).ToJson())], CancellationToken.None);
+            now, [(decided with { Timeline = timeline }).Put()], CancellationToken.None);
         NodeLog.Promoted(node.Logger, decided.Id, timeline, promoted.TotalMilliseconds);
         return new Promotion(
             timeline, node.Address, revision, promoted.TotalMilliseconds,

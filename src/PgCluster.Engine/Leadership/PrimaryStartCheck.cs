@@ -71,7 +71,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
                 // Its agent may be starting.
             }
 
-            await Task.Delay(PollInterval, node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await node.Time.PauseAsync(PollInterval, cancellationToken);
         }
 
         return report;

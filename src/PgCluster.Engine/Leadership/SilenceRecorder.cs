@@ -102,7 +102,7 @@ internal sealed partial class SilenceRecorder(NodeContext node, ILogger logger)
         }
 
         var commit = await node.Store.CommitAsync(
-            [state.Unchanged(StoreKeys.Silences)], [new StoreOperation.Put(StoreKeys.Silences, record.ToJson())], cancellationToken);
+            [state.Unchanged(StoreKeys.Silences)], [record.Put()], cancellationToken);
         if (commit.Succeeded)
         {
             LogSilence(silence.Node, silence.Seconds, silence.IsFalseAlarm ? "was replaced needlessly" : "remained the leader");

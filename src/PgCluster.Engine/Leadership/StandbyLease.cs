@@ -104,7 +104,8 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         ];
         lock (_sync)
         {
-            if (state.StandbyLease is { } recorded && recorded.Term == node.Lease.Term && !(_binding is { } own && Agree(own, recorded.Grants)))
+            if (state.StandbyLease is { } recorded && recorded.Term == node.Lease.Term
+                && !(_binding is { } own && Agree(own, recorded.Grants)))
             {
                 _phase = Phase.InDoubt;
             }
@@ -375,7 +376,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         return term is not null && holding is not null && grants() is { } value
             && (await node.Store.CommitAsync(
                 [holding, StoreCondition.Unchanged(StoreKeys.StandbyLease, entry)],
-                [new StoreOperation.Put(StoreKeys.StandbyLease, new StandbyLeaseRecord(term, value).ToJson())],
+                [new StandbyLeaseRecord(term, value).Put()],
                 cancellationToken)).Succeeded;
     }
 

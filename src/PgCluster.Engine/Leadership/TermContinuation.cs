@@ -22,7 +22,8 @@ internal sealed partial class TermContinuation(NodeContext node, NodeFailsafe fa
         var store = Task.FromResult(false);
         while (guard.IsArmed && !cancellationToken.IsCancellationRequested)
         {
-            store = store is { IsCompleted: true, Result: false } ? node.StoreAnswersAsync(node.Config.Leader.Ttl, cancellationToken) : store;
+            store =
+                store is { IsCompleted: true, Result: false } ? node.StoreAnswersAsync(node.Config.Leader.Ttl, cancellationToken) : store;
             var interval = Task.Delay(Interval, node.Time, CancellationToken.None);
             if ((await Task.WhenAny(store, interval) == store && await store)
                 || node.Status is not { Role: NodeRole.Primary, PostmasterPid: > 0, Deposed: false, ShuttingDown: false })

@@ -40,7 +40,7 @@ internal sealed class LoopRunner(TimeProvider time, Action<Exception> log)
             }
 
             delay = time.GetElapsedTime(began) > MaxDelay ? FirstDelay : delay;
-            await Task.Delay(delay, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await time.PauseAsync(delay, cancellationToken);
         }
     }
 }

@@ -273,7 +273,8 @@ internal sealed class NodeContext : AgentContext
 
     public override void LogUnexpectedError(Exception error) => NodeLog.Defect(Logger, error);
 
-    public override NodeReport Describe(PostgresStatus status) => Duties.Aggregate(DescribeCore(status), (report, duty) => duty.AddTo(report));
+    public override NodeReport Describe(PostgresStatus status) =>
+        Duties.Aggregate(DescribeCore(status), (report, duty) => duty.AddTo(report));
 
     private NodeReport DescribeCore(PostgresStatus status) => base.Describe(Standing.Describe(status, Rejoin.LastFailure)) with
     {

@@ -2,7 +2,9 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Node;
 
-/// <summary>A feature's part of one <see cref="NodeSupervisor"/>. Work that must outlive the supervisor is an <see cref="ILongWork"/>.</summary>
+/// <summary>
+/// A feature's part of one <see cref="NodeSupervisor"/>. Work that must outlive the supervisor is an <see cref="ILongWork"/>.
+/// </summary>
 internal abstract class NodeDuty
 {
     /// <summary>The keys that each round reads for it, beyond <see cref="Feature.Keys"/>.</summary>

@@ -148,11 +148,10 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// </summary>
     public override async Task WaitUntilIdleAsync(CancellationToken cancellationToken)
     {
-        while (!_round.HasActed || !_node.Lease.CanHandOff || _node.Intent.StoppedFor is not null || !_failover.IsAtRest
-            || _node.Work.PreventsHandoff || !_standbyLease.TryWithdrawForHandoff())
-        {
-            await Task.Delay(PollInterval, _node.Time, cancellationToken);
-        }
+        await _node.Time.WaitWhileAsync(
+            () => !_round.HasActed || !_node.Lease.CanHandOff || _node.Intent.StoppedFor is not null || !_failover.IsAtRest
+                || _node.Work.PreventsHandoff || !_standbyLease.TryWithdrawForHandoff(),
+            PollInterval, cancellationToken);
     }
 
     /// <summary>Called when the agent is asked to stop. If all hosts shut down, etcd may be gone by the time that it does.</summary>

@@ -49,7 +49,8 @@ internal sealed record ServerStanding(NodeConfig Self, Lineage Lineage, string? 
             {
                 Incarnation = incarnation - 1, Evidence = $"the server {Replaced(replacement)}; {status.Evidence}{error}",
             },
-            _ when !Lineage.Includes(status) => status with { State = NodeState.Foreign, Evidence = $"{Foreign(status)}; {status.Evidence}" },
+            _ when !Lineage.Includes(status) =>
+                status with { State = NodeState.Foreign, Evidence = $"{Foreign(status)}; {status.Evidence}" },
             _ => status with { Incarnation = status.SystemIdentifier is null ? null : incarnation, Evidence = EvidenceOf(status, error) },
         };
     }

@@ -106,7 +106,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>The agent's reason why this node must not become the leader; null when it is eligible.</summary>
     public string? CannotLead { get; init; }
 
-    /// <summary>True when its agent has seen the etcd revision decrease. See <see cref="Engine.Replication.CommitQuorum.RecordsAreOutdated"/>.</summary>
+    /// <summary>
+    /// True when its agent has seen the etcd revision decrease. See <see cref="Engine.Replication.CommitQuorum.RecordsAreOutdated"/>.
+    /// </summary>
     public bool RecordsAreOutdated { get; init; }
 
     /// <summary>The agent's report about an external manager; null when the agent does not respond or there is no such manager.</summary>

@@ -33,10 +33,9 @@ internal sealed class SlotWait(ClusterScope cluster, TimeSpan? stepTimeout = nul
         using var limit = new TimeLimit(TimeSpan.FromTicks(Math.Clamp(remaining.Ticks, 0, longest.Ticks)), cluster.Time, cancellationToken);
         try
         {
-            while ((pending = SlotRule.AwaitingSlot(pending, await cluster.Store.GetReportsAsync(limit.Token))) is not [])
-            {
-                await Task.Delay(PollInterval, cluster.Time, limit.Token);
-            }
+            await cluster.Time.WaitWhileAsync(
+                async () => (pending = SlotRule.AwaitingSlot(pending, await cluster.Store.GetReportsAsync(limit.Token))) is not [],
+                PollInterval, limit.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {

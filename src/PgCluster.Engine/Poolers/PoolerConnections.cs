@@ -44,8 +44,7 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
                 // Ignored: a pause skips unreachable poolers too.
             }
 
-            await Task.Delay(time.AlignToTick(isPrepared ? Interval : Retry), time, cancellationToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await time.PauseAsync(time.AlignToTick(isPrepared ? Interval : Retry), cancellationToken);
         }
     }
 }

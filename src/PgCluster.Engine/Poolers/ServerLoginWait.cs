@@ -12,10 +12,9 @@ internal static class ServerLoginWait
     public static async Task RunAsync(IPoolerConsole console, TimeSpan limit, TimeProvider time, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        while (time.GetElapsedTime(began) < limit
-            && (await console.ShowServersAsync(cancellationToken)).Any(server => server is { InUse: true, Client: "" }))
-        {
-            await Task.Delay(PollInterval, time, cancellationToken);
-        }
+        await time.WaitWhileAsync(
+            async () => time.GetElapsedTime(began) < limit
+                && (await console.ShowServersAsync(cancellationToken)).Any(server => server is { InUse: true, Client: "" }),
+            PollInterval, cancellationToken);
     }
 }

@@ -21,10 +21,9 @@ internal static class ServerVersionWatch
         {
             var major = change.Key == StoreKeys.Cluster ? ClusterRecord.FromJson(change.Value)?.MajorVersion ?? known.Major : known.Major;
             var hasChanged = known.Major is not null && major != known.Major;
-            while ((hasChanged || known.AwaitsLeader) && !await TryReconnectAsync())
-            {
-                await Task.Delay(RetryInterval, time, cancellationToken);
-            }
+            await time.WaitWhileAsync(
+                async () => (hasChanged || known.AwaitsLeader) && !await TryReconnectAsync(),
+                RetryInterval, cancellationToken);
 
             known = (major, hasChanged || (known.AwaitsLeader && change.Key == StoreKeys.Cluster));
         }

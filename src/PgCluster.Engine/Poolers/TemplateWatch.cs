@@ -46,8 +46,7 @@ internal sealed class TemplateWatch(
                 return;
             }
 
-            await Task.Delay(timeProvider.AlignToTick(Interval), timeProvider, cancellationToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await timeProvider.PauseAsync(timeProvider.AlignToTick(Interval), cancellationToken);
         }
     }
 

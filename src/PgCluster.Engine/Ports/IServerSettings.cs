@@ -7,6 +7,8 @@ internal interface IServerSettings
     Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken);
 
     /// <summary>Writes settings to postgresql.auto.conf, which wins over postgresql.conf, and reads them back after a reload.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a key is not in <see cref="Engine.Node.AgentSettings"/>.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/>: a key is not in <see cref="Engine.Node.AgentSettings"/>.
+    /// </exception>
     Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken);
 }

@@ -4,7 +4,8 @@ namespace PgCluster.Engine.Ports;
 internal interface IStandbySource
 {
     /// <summary>
-    /// Collects the input of <see cref="Engine.Replication.RejoinRule"/>: first from this server, running or not, and then from the upstream, which must
+    /// Collects the input of <see cref="Engine.Replication.RejoinRule"/>: first from this server, running or not, and then from the
+    /// upstream, which must
     /// respond. It uses a replication connection (IDENTIFY_SYSTEM), and reads the timeline history file as the superuser.
     /// </summary>
     Task<RejoinSituation> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken);

@@ -230,7 +230,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             ? await _node.Store.CommitAsync(
                 [holding, StoreCondition.Unchanged(StoreKeys.Roles, entry)],
                 [
-                    new StoreOperation.Put(StoreKeys.Roles, record.ToJson()),
+                    record.Put(),
                     .. plan.Changes.Count == 0 ? (StoreOperation[])[] : [Entry(plan, asked, began, _node.Time.GetElapsedTime(clock))],
                 ],
                 cancellationToken)

@@ -50,7 +50,7 @@ public sealed record AddNodeRequest
 }
 
 /// <summary>The node settings to change. A null property leaves its setting unchanged.</summary>
-public sealed record SetNodeRequest
+public sealed record SetNodeRequest : INodeAttributes
 {
     /// <summary>The node's name.</summary>
     public required string Name { get; init; }

@@ -5,7 +5,9 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Architecture;
 
-/// <summary>Code uses <see cref="Engine.Operations.IClusterManager"/> or asks for a capability, so that a new manager is never taken for another.</summary>
+/// <summary>
+/// Code uses <see cref="Engine.Operations.IClusterManager"/> or asks for a capability, so that a new manager is never taken for another.
+/// </summary>
 public sealed partial class ClusterManagerTests
 {
     // Beside the managers' own folders, only these paths below src/ may name a manager.
@@ -50,7 +52,7 @@ public sealed partial class ClusterManagerTests
     [InlineData("summary.Manager == \"pacemaker\"", true)]
     [InlineData("summary.Manager == \"native\"", true)]
     [InlineData("view.Manager is NativeManager", true)]
-    [InlineData("using PgCluster.Engine.Pacemaker;", true)]
+    [InlineData("using PgCluster.Engine.Managers.Pacemaker;", true)]
     [InlineData("    // Pacemaker does not say when it stops the primary.", false)]
     [InlineData("Reason.PacemakerUnavailable => StatusCode.Unavailable,", false)]
     public void A_name_in_code_is_found(string line, bool isFound) => Assert.Equal(isFound, NamesManager(line));
@@ -65,7 +67,7 @@ public sealed partial class ClusterManagerTests
     static bool NamesManager(string line) =>
         !line.TrimStart().StartsWith("//", StringComparison.Ordinal) && Name().IsMatch(ReleasedName().Replace(line, ""));
 
-    [GeneratedRegex(@"(?i:pacemaker)|Engine\.Patroni|ClusterManager\.(Native|Patroni)|(is|as|not) (Native|Patroni)Manager|= ""native""")]
+    [GeneratedRegex(@"(?i:pacemaker)|Managers\.Patroni|ClusterManager\.(Native|Patroni)|(is|as|not) (Native|Patroni)Manager|= ""native""")]
     private static partial Regex Name();
 
     // Names that scripts and peers use, and the process that adoption looks for.

@@ -5,17 +5,12 @@ namespace PgCluster.Tests.Unit.Architecture;
 /// <summary>A second writer of server settings would bypass the list of the agent's keys and the verification of the reload.</summary>
 public sealed partial class SettingsWriterTests
 {
-    private const string Folder = "src/PgCluster.Adapters/Postgres/";
-
     /// <summary>NodeFiles saves and restores the file as a whole. FaultySetting and RecoverySettings only read it.</summary>
     [Fact]
     public void Only_ServerSettings_writes_server_settings() => Assert.Equal(
-        [
-            "src/PgCluster.Adapters/Backups/RecoverySettings.cs",
-            Folder + "Configuration/ConfigurationQuery.cs", Folder + "FaultySetting.cs",
-            Folder + "NodeFiles.cs", Folder + "ServerSettings.cs",
-        ],
-        SourceTree.Files("src", "*.cs").Where(file => File.ReadLines(SourceTree.PathOf(file)).Any(Access().IsMatch)));
+        ["ConfigurationQuery.cs", "FaultySetting.cs", "NodeFiles.cs", "RecoverySettings.cs", "ServerSettings.cs"],
+        SourceTree.Files("src", "*.cs").Where(file => File.ReadLines(SourceTree.PathOf(file)).Any(Access().IsMatch))
+            .Select(Path.GetFileName).Order(StringComparer.Ordinal));
 
     [Theory]
     [InlineData("""Path.Combine(data, "postgresql.auto.conf")""", true)]

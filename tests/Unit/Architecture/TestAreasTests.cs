@@ -3,25 +3,23 @@ using PgCluster.Build;
 
 namespace PgCluster.Tests.Unit.Architecture;
 
-/// <summary>Whoever changes a file can run the tests of its area: <c>./build.sh test --changed</c>.</summary>
+/// <summary><c>./build.sh test --changed</c> finds the tests of a file from its path.</summary>
 public sealed class TestAreasTests
 {
-    static readonly IReadOnlyCollection<string> Areas = TestAreas.All(SourceTree.PathOf("tests"));
+    static readonly string Tests = SourceTree.PathOf("tests");
+    static readonly string[] Areas = TestAreas.In(Tests, "Unit", "Integration");
 
     [Fact]
-    public void Every_source_file_belongs_to_an_area_that_there_is() =>
-        Assert.All(
-            SourceTree.Files("src", "*.cs").Concat(SourceTree.Files("module", "*")).Concat(SourceTree.Files("protos", "*.proto")),
-            file =>
-            {
-                var areas = TestAreas.Of(file, Areas).ToList();
+    public void Every_feature_has_tests_of_its_name() => Assert.All(
+        Directory.GetDirectories(SourceTree.PathOf("src/PgCluster.Engine/Features")),
+        feature => Assert.NotEmpty(TestAreas.Named(Tests, Path.GetFileName(feature))));
                 Assert.NotEmpty(areas);
                 Assert.Empty(areas.Except(Areas));
             });
 
     [Fact]
     public void Every_Pester_file_has_an_area() =>
-        Assert.All(SourceTree.Files("tests/Pester", "*.Tests.ps1"), file => Assert.NotEmpty(TestAreas.OfPester(file).Area));
+        Assert.All(SourceTree.Files("tests/Pester", "*.Tests.ps1"), file => Assert.Single(TestAreas.TouchedBy(Tests, file)));
 
     [Theory]
     [InlineData("")]
@@ -31,11 +29,10 @@ public sealed class TestAreasTests
             .Any(pattern => FileSystemName.MatchesSimpleExpression(pattern, $"PgCluster.Tests.Unit.{area}{suffix}")))));
 
     [Theory]
-    [InlineData("src/PgCluster.Engine/Replication/Rules/Roles/RoleRule.cs", "Roles")]
-    [InlineData("src/PgCluster.Engine/Replication/Rules/Rejoin/RejoinRule.cs", "Rejoin", "Postgres")]
-    [InlineData("src/PgCluster.Agent/Program.cs", "Failover", "Upgrade")]
+    [InlineData("src/PgCluster.Engine/Features/Backups/Rules/RestoreRule.cs", "Backups", "Recoveries", "Restores", "UpgradedBackups")]
+    [InlineData("src/PgCluster.Switchover/Run/DatabaseMove.cs", "InterruptedMoves", "Switchover")]
     [InlineData("tests/Integration/Store/Etcd/EtcdLockTests.cs", "Etcd")]
     [InlineData("tests/Pester/Daemons.Tests.ps1", "Upgrade")]
     [InlineData("README.md")]
-    public void A_file_touches(string file, params string[] areas) => Assert.Equal(areas, TestAreas.Of(file, Areas));
+    public void A_file_touches(string file, params string[] areas) => Assert.Equal(areas, TestAreas.TouchedBy(Tests, file));
 }

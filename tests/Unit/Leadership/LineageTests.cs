@@ -30,7 +30,8 @@ public sealed class LineageTests
     {
         var (lineage, server) = (new Lineage(Last, RecordsAreOutdated: false), At(history));
 
-        Assert.Equal((ancestry, hasForked, isAbandoned), ($"{lineage.Judge(server)}", lineage.HasForked(server), lineage.IsAbandoned(server)));
+        Assert.Equal(
+            (ancestry, hasForked, isAbandoned), ($"{lineage.Judge(server)}", lineage.HasForked(server), lineage.IsAbandoned(server)));
         Assert.Equal(hasForked, new Lineage(Last with { Replicated = null }, false).IsAbandoned(server));
         Assert.Equal(Ancestry.Unknown, lineage.Judge(server with { Lsn = null }));
         Assert.Equal(Ancestry.Unknown, new Lineage(Last with { Flushed = null }, false).Judge(server));

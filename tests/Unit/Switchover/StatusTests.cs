@@ -81,7 +81,8 @@ public sealed class StatusTests
 
         var nodes = StatusAggregator.Aggregate(view, connections, Current, Next, Now);
 
-        Assert.Equal([Messages.Node(1).ToString(), Messages.Node(2).ToString(), Messages.Node(3).ToString(), "unknown-psql"], nodes.Select(node => node.Id));
+        Assert.Equal([Messages.Node(1).ToString(), Messages.Node(2).ToString(), Messages.Node(3).ToString(), "unknown-psql"],
+            nodes.Select(node => node.Id));
         Assert.Equal([60.0, 120.0, 180.0, null], nodes.Select(node => node.UptimeSeconds));
         Assert.Equal([false, true, false, false], nodes.Select(node => node.IsLeader));
         Assert.Equal([false, true, false, false], nodes.Select(node => node.CanExec));
@@ -93,7 +94,8 @@ public sealed class StatusTests
         Assert.Equal([2], nodes[3].Connections.Select(connection => connection.Count));
     }
 
-    private static string Name(int node, char type) => new ConnectionTag { Version = "1.0.0", Type = type, Id = Messages.Node(node) }.Format();
+    private static string Name(int node, char type) =>
+        new ConnectionTag { Version = "1.0.0", Type = type, Id = Messages.Node(node) }.Format();
 
     private static SwitchoverNodeData Data(Guid current, Guid next) =>
         new() { CanExec = true, CurrentDbId = current, NextDbId = next, StartedAt = Now };

@@ -265,7 +265,8 @@ public sealed class SwitchoverStateMachineTests
                         < 6 => SwitchoverStateMachine.Elapse(view, SwitchoverTimer.Pausing, view.Current, self),
                         < 8 => SwitchoverStateMachine.LoseTrack(view, "gap"),
                         < 80 => SwitchoverStateMachine.Apply(view, Message(Forward(view), view.Current, Messages.Node(node)), self),
-                        _ => SwitchoverStateMachine.Apply(view, Message(type, dice < 90 ? view.Current : Id(dice), Messages.Node(node)), self),
+                        _ => SwitchoverStateMachine.Apply(
+                            view, Message(type, dice < 90 ? view.Current : Id(dice), Messages.Node(node)), self),
                     };
                     view = transition.View;
                     foreach (var effect in transition.Effects)

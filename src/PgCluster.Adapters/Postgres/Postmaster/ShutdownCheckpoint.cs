@@ -18,11 +18,10 @@ internal static class ShutdownCheckpoint
         ProcessIdentity postmaster, string dataDirectory, Func<string> findBinDirectory, TimeProvider time,
         CancellationToken cancellationToken)
     {
-        while (postmaster.IsRunning && await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken)
-            is not { State: ControlState.ShutDown })
-        {
-            await Task.Delay(BetweenLooks, time, cancellationToken);
-        }
+        await time.WaitWhileAsync(
+            async () => postmaster.IsRunning && await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken)
+                is not { State: ControlState.ShutDown },
+            BetweenLooks, cancellationToken);
     }
 
     /// <summary>

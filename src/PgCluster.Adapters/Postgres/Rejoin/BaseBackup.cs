@@ -122,7 +122,9 @@ internal sealed class BaseBackup(
         return OwnFiles(_data);
     }
 
-    /// <summary>The access rules of another cluster must not apply to this one's data. Those of an earlier version are the node's.</summary>
+    /// <summary>
+    /// The access rules of another cluster must not apply to this one's data. Those of an earlier version are the node's.
+    /// </summary>
     private bool IsForeign() => ControlFile.IsIn(_data.Location) && SystemOf(_data.Location) != SystemOf(_data.Copy)
         && PostgresBinaries.ReadMajor(_data.Location) == PostgresBinaries.ReadMajor(_data.Copy);
 

@@ -39,11 +39,10 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
 
         // If the client does not read, the first signal leaves the sender blocked in writing its error message.
         var began = server.Time.GetTimestamp();
-        while ((senders = senders.FindAll(sender => sender.Signal(UnixSignal.Terminate))).Count > 0
-            && server.Time.GetElapsedTime(began) < AbortTimeout)
-        {
-            await Task.Delay(BetweenSignals, server.Time, cancellationToken);
-        }
+        await server.Time.WaitWhileAsync(
+            () => (senders = senders.FindAll(sender => sender.Signal(UnixSignal.Terminate))).Count > 0
+                && server.Time.GetElapsedTime(began) < AbortTimeout,
+            BetweenSignals, cancellationToken);
     }
 
     public async Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken)

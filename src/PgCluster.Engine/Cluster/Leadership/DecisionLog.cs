@@ -36,7 +36,7 @@ internal static class DecisionLog
             var decided = current with { State = state, Timeline = timeline };
             var commit = await store.CommitAsync(
                 [new StoreCondition.ModRevisionIs(StoreKeys.Operation, entry!.ModRevision), .. conditions],
-                [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson())],
+                [decided.Put()],
                 cancellationToken);
             if (commit.Succeeded)
             {
@@ -76,7 +76,7 @@ internal enum DecisionState
 /// <param name="From">The old primary; null when there was none.</param>
 /// <param name="Target">The node to promote.</param>
 /// <param name="Timeline">The target's timeline after its promotion; 0 before.</param>
-internal sealed record OperationDecision(string Id, DecisionState State, string? From, string Target, int Timeline = 0)
+internal sealed record OperationDecision(string Id, DecisionState State, string? From, string Target, int Timeline = 0) : IKeyedRecord
 {
     /// <summary>True for a forced failover from a leader whose server does not respond. The leader's agent must kill that server.</summary>
     public bool? Fences { get; init; }
@@ -88,9 +88,5 @@ internal sealed record OperationDecision(string Id, DecisionState State, string?
 
     public bool Waives(string waiver) => Waivers?.Contains(waiver) != false;
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.OperationDecision);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static OperationDecision? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.OperationDecision);
+    public static string Key => StoreKeys.Operation;
 }

@@ -14,6 +14,7 @@ namespace PgCluster.Engine.Cluster;
 /// not prove that the server has stopped.
 /// </param>
 internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? Lsn = null, string? Left = null, bool Unguarded = false)
+    : IKeyedRecord
 {
     /// <summary>
     /// The position that its server had flushed. A data directory with less WAL was reverted. Null until it has run as primary.
@@ -69,9 +70,5 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
             ? previous with { Lsn = lsn > previous.Lsn ? lsn : previous.Lsn ?? lsn, Left = null, IsRevoked = null }
             : Promoted(node, timeline, lsn, previous);
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.LastLeader);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static LastLeader? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.LastLeader);
+    public static string Key => StoreKeys.LastLeader;
 }

@@ -11,16 +11,12 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="YieldsTo">
 /// The operation for which the leader has cleanly stopped its server; otherwise null. That operation's target may acquire the lease.
 /// </param>
-internal sealed record LeaderRecord(string Node, int Timeline, string Term, string? YieldsTo = null)
+internal sealed record LeaderRecord(string Node, int Timeline, string Term, string? YieldsTo = null) : IKeyedRecord
 {
     /// <summary>The shutdown checkpoint while the leader yields. Null before 0.4.0, where only the step "prove" verifies it.</summary>
     public Lsn? Checkpoint { get; init; }
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.LeaderRecord);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static LeaderRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.LeaderRecord);
+    public static string Key => StoreKeys.Leader;
 }
 
 /// <summary>
@@ -30,11 +26,4 @@ internal sealed record LeaderRecord(string Node, int Timeline, string Term, stri
 /// </summary>
 /// <param name="Term">The sender's term.</param>
 /// <param name="TtlSeconds">The length of the lease in seconds, as configured on the leader.</param>
-internal sealed record LeaderHeartbeat(string Term, double TtlSeconds)
-{
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.LeaderHeartbeat);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static LeaderHeartbeat? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.LeaderHeartbeat);
-}
+internal sealed record LeaderHeartbeat(string Term, double TtlSeconds) : IJsonRecord;

@@ -13,7 +13,7 @@ internal sealed record ObservedSilence(string Node, DateTimeOffset At, double Se
 }
 
 /// <summary>Value of <c>/silences</c>: the silences that can still affect the length of the standby lease, oldest first.</summary>
-internal sealed record SilenceRecord(IReadOnlyList<ObservedSilence> Silences)
+internal sealed record SilenceRecord(IReadOnlyList<ObservedSilence> Silences) : IKeyedRecord
 {
     /// <summary>How long a silence affects the standby lease. Maintenance of networks and hypervisors is often weekly.</summary>
     public static readonly TimeSpan Memory = TimeSpan.FromDays(8);
@@ -23,7 +23,7 @@ internal sealed record SilenceRecord(IReadOnlyList<ObservedSilence> Silences)
 
     public static SilenceRecord Empty { get; } = new([]);
 
-    /// <summary>Parses the output of <see cref="ToJson"/>. Any other text has no silences.</summary>
+    /// <summary>Parses the output of ToJson. Any other text has no silences.</summary>
     public static SilenceRecord FromJson(string? json) =>
         EngineJson.Read(json, EngineJson.Default.SilenceRecord) is { Silences: not null } record ? record : Empty;
 
@@ -38,5 +38,5 @@ internal sealed record SilenceRecord(IReadOnlyList<ObservedSilence> Silences)
                 silence,
             ]);
 
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.SilenceRecord);
+    public static string Key => StoreKeys.Silences;
 }

@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Cluster;
 /// </summary>
 /// <param name="Term">The term for which the record is valid.</param>
 /// <param name="Grants">The grant of each standby, by node. Empty while the lease is withdrawn.</param>
-internal sealed record StandbyLeaseRecord(string Term, IReadOnlyDictionary<string, string> Grants)
+internal sealed record StandbyLeaseRecord(string Term, IReadOnlyDictionary<string, string> Grants) : IKeyedRecord
 {
     /// <summary>The renewals that the leader needs. Together with the leader, they are a majority.</summary>
     [JsonIgnore]
@@ -18,10 +18,9 @@ internal sealed record StandbyLeaseRecord(string Term, IReadOnlyDictionary<strin
     /// <summary>True if so many grants are revoked that the leader can never renew the lease again.</summary>
     public bool IsRevokedBy(IReadOnlyCollection<string> revoked) => Grants.Values.Count(grant => !revoked.Contains(grant)) < RenewalsNeeded;
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.StandbyLeaseRecord);
+    public static string Key => StoreKeys.StandbyLease;
 
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    /// <summary>Parses the output of ToJson; null for any other text.</summary>
     public static StandbyLeaseRecord? FromJson(string? json) =>
         EngineJson.Read(json, EngineJson.Default.StandbyLeaseRecord) is { Term: not null, Grants: not null } record ? record : null;
 }

@@ -21,7 +21,7 @@ namespace PgCluster.Engine.Cluster;
 /// </param>
 internal sealed partial record SynchronousPolicyRecord(
     string Primary, int Timeline, int Count, IReadOnlyList<string> Standbys, SynchronousPolicyRecord? Previous = null,
-    WalPosition? EndsAt = null)
+    WalPosition? EndsAt = null) : IKeyedRecord
 {
     /// <summary>This policy and every earlier one that still applies, the newest first.</summary>
     [JsonIgnore]
@@ -92,11 +92,7 @@ internal sealed partial record SynchronousPolicyRecord(
         return new SynchronousPolicyRecord(primary, timeline, count, names);
     }
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.SynchronousPolicyRecord);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static SynchronousPolicyRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.SynchronousPolicyRecord);
+    public static string Key => StoreKeys.Synchronous;
 
     [GeneratedRegex(@"^\s*(?:(?:FIRST|ANY)\s+)?(?<count>\d+)\s*\((?<list>.*)\)\s*$", RegexOptions.IgnoreCase | RegexOptions.Singleline)]
     private static partial Regex CountedList();

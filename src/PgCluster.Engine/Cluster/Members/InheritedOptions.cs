@@ -8,6 +8,7 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="Method">synchronous.method.</param>
 /// <param name="ExternalSlots">rejoin.external_slots.</param>
 internal sealed record InheritedOptions(SynchronousMode Mode, int Standbys, SynchronousMethod Method, IReadOnlyList<string> ExternalSlots)
+    : IJsonRecord
 {
     public ClusterConfig ApplyTo(ClusterConfig file)
     {
@@ -20,8 +21,6 @@ internal sealed record InheritedOptions(SynchronousMode Mode, int Standbys, Sync
             ? config
             : config with { Rejoin = file.Rejoin with { ExternalSlots = [.. ExternalSlots] } };
     }
-
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.InheritedOptions);
 
     /// <summary>Null for a text that is not such a record, or has a value that a file could not have.</summary>
     public static InheritedOptions? FromJson(string? json) =>

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Cluster;
 /// Value of <c>/members/NAME</c>: what the cluster has agreed on about a node. It lies over the configuration files, field by field: what
 /// is null here is as the file says. A node that no file has is a member when host, agent and http are set.
 /// </summary>
-internal sealed record MemberRecord
+internal sealed record MemberRecord : IJsonRecord, INodeAttributes
 {
     /// <summary>Host of its PostgreSQL.</summary>
     public string? Host { get; init; }
@@ -63,15 +63,12 @@ internal sealed record MemberRecord
     /// <summary>Who wrote this: user@host.</summary>
     public string? By { get; init; }
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.MemberRecord);
-
     /// <summary>As JSON that replaces <paramref name="stored"/>, with the settings in it that only a newer version knows.</summary>
     public string ToJsonOver(string? stored)
     {
-        var json = JsonNode.Parse(ToJson())!.AsObject();
+        var json = JsonNode.Parse(this.ToJson())!.AsObject();
         var known = EngineJson.Default.MemberRecord.Properties.Select(p => p.Name);
-        var before = FromJson(stored) is null ? [] : JsonNode.Parse(stored!)!.AsObject();
+        var before = MemberRecord.FromJson(stored) is null ? [] : JsonNode.Parse(stored!)!.AsObject();
         foreach (var (name, value) in before.ExceptBy(known, p => p.Key))
         {
             json[name] = value?.DeepClone();
@@ -79,7 +76,4 @@ internal sealed record MemberRecord
 
         return json.ToJsonString();
     }
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static MemberRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.MemberRecord);
 }

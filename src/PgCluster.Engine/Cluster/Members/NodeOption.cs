@@ -4,40 +4,38 @@ namespace PgCluster.Engine.Cluster;
 
 /// <summary>An option of a node that can be changed while it runs, with its place in a request, a member's record and a file.</summary>
 /// <param name="Text">The value of a node, for users.</param>
-/// <param name="Request">Copies the value from a request to a record.</param>
 /// <param name="Merge">Copies the value from the second record to the first, if it is set.</param>
 /// <param name="Apply">Copies the value from a record to a node, if it is set.</param>
 internal sealed record NodeOption(
-    string Name, Func<NodeConfig, string> Text, Func<MemberRecord, SetNodeRequest, MemberRecord> Request,
-    Func<MemberRecord, MemberRecord, MemberRecord> Merge, Func<NodeConfig, MemberRecord, NodeConfig> Apply)
+    string Name, Func<NodeConfig, string> Text, Func<MemberRecord, INodeAttributes, MemberRecord> Merge,
+    Func<NodeConfig, MemberRecord, NodeConfig> Apply)
 {
     public static IReadOnlyList<NodeOption> All { get; } =
     [
-        Row("failure_domain", r => r.FailureDomain, m => m.FailureDomain, n => n.FailureDomain,
+        Row("failure_domain", m => m.FailureDomain, n => n.FailureDomain,
             (m, v) => m with { FailureDomain = v }, (n, v) => n with { FailureDomain = v! }),
-        Row("weight", r => r.Weight, m => m.Weight, n => n.Weight,
+        Row("weight", m => m.Weight, n => n.Weight,
             (m, v) => m with { Weight = v }, (n, v) => n with { Weight = v!.Value }),
-        Row("no_failover", r => r.NoFailover, m => m.NoFailover, n => n.NoFailover,
+        Row("no_failover", m => m.NoFailover, n => n.NoFailover,
             (m, v) => m with { NoFailover = v }, (n, v) => n with { NoFailover = v!.Value }),
-        Row("no_sync", r => r.NoSync, m => m.NoSync, n => n.NoSync,
+        Row("no_sync", m => m.NoSync, n => n.NoSync,
             (m, v) => m with { NoSync = v }, (n, v) => n with { NoSync = v!.Value }),
-        Row("sync_priority", r => r.SyncPriority, m => m.SyncPriority, n => n.SyncPriority,
+        Row("sync_priority", m => m.SyncPriority, n => n.SyncPriority,
             (m, v) => m with { SyncPriority = v }, (n, v) => n with { SyncPriority = v!.Value }),
-        Row("replicate_from", r => r.ReplicateFrom, m => m.ReplicateFrom, n => n.ReplicateFrom,
+        Row("replicate_from", m => m.ReplicateFrom, n => n.ReplicateFrom,
             (m, v) => m with { ReplicateFrom = v }, (n, v) => n with { ReplicateFrom = [.. v!] }),
-        Row("clone_from", r => r.CloneFrom, m => m.CloneFrom, n => n.CloneFrom,
+        Row("clone_from", m => m.CloneFrom, n => n.CloneFrom,
             (m, v) => m with { CloneFrom = v }, (n, v) => n with { CloneFrom = v!.Value }),
-        Row("no_load_balance", r => r.NoLoadBalance, m => m.NoLoadBalance, n => n.NoLoadBalance,
+        Row("no_load_balance", m => m.NoLoadBalance, n => n.NoLoadBalance,
             (m, v) => m with { NoLoadBalance = v }, (n, v) => n with { NoLoadBalance = v!.Value }),
-        Row("tags", r => r.Tags, m => m.Tags, n => n.Tags,
+        Row("tags", m => m.Tags, n => n.Tags,
             (m, v) => m with { Tags = v }, (n, v) => n with { Tags = [.. v!] }),
     ];
 
     private static NodeOption Row<T>(
-        string name, Func<SetNodeRequest, T> requested, Func<MemberRecord, T> stored, Func<NodeConfig, object> configured,
+        string name, Func<INodeAttributes, T> stored, Func<NodeConfig, object> configured,
         Func<MemberRecord, T, MemberRecord> store, Func<NodeConfig, T, NodeConfig> configure) => new(
         name, node => Format(configured(node)) is { Length: > 0 } text ? text : "none",
-        (record, request) => store(record, requested(request)),
         (record, change) => stored(change) is { } value ? store(record, value) : record,
         (node, record) => stored(record) is { } value ? configure(node, value) : node);
 

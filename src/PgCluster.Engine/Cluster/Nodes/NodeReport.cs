@@ -8,6 +8,7 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="AgentVersion">Version of the agent.</param>
 /// <param name="ObservedAt">When, by the agent's clock.</param>
 internal sealed partial record NodeReport(string Name, PostgresStatus Postgres, string AgentVersion, DateTimeOffset ObservedAt)
+    : IJsonRecord
 {
     /// <summary>
     /// Host and port of the server as the agent's own configuration has them: what clients are led to while it is the primary. Null from an
@@ -76,12 +77,6 @@ internal sealed partial record NodeReport(string Name, PostgresStatus Postgres, 
     /// <summary>The report about the external manager, whichever it is; null when there is none.</summary>
     [JsonIgnore]
     public IManagerReport? Manager { get => field ?? Pacemaker; init; }
-
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.NodeReport);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static NodeReport? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.NodeReport);
 }
 
 /// <summary>Writes an LSN as PostgreSQL does.</summary>

@@ -3,7 +3,7 @@ using System.Text.Json;
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>What an agent finds out about its server before the cluster is taken under management. Changes nothing.</summary>
-internal sealed record NodeSurvey
+internal sealed record NodeSurvey : IJsonRecord
 {
     public required PostgresStatus Server { get; init; }
 
@@ -50,12 +50,6 @@ internal sealed record NodeSurvey
 
     /// <summary>Version of the agent.</summary>
     public string? AgentVersion { get; init; }
-
-    /// <summary>As JSON, as it goes over the wire.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.NodeSurvey);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static NodeSurvey? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.NodeSurvey);
 }
 
 /// <summary>What an agent finds out about a data directory that is empty.</summary>

@@ -5,14 +5,7 @@ namespace PgCluster.Engine.Cluster;
 /// <summary>A node and the server it is to follow, seen one right after the other.</summary>
 /// <param name="Node">The node that wants to come back.</param>
 /// <param name="Upstream">The server to stream from.</param>
-internal sealed record RejoinSituation(RejoinNode Node, RejoinUpstream Upstream)
-{
-    /// <summary>As JSON, as an agent answers.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RejoinSituation);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static RejoinSituation? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.RejoinSituation);
-}
+internal sealed record RejoinSituation(RejoinNode Node, RejoinUpstream Upstream) : IJsonRecord;
 
 /// <summary>What is known of the node that wants to come back.</summary>
 internal sealed record RejoinNode

@@ -16,20 +16,13 @@ namespace PgCluster.Engine.Cluster;
 /// </param>
 internal sealed record ProxyReport(
     string Pooler, long Revision, string? Address, string? Error, string Version, Guid? Rehearsed = null, string? Objection = null,
-    string? Mistake = null, long? LoginRevision = null)
-{
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.ProxyReport);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static ProxyReport? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.ProxyReport);
-}
+    string? Mistake = null, long? LoginRevision = null) : IJsonRecord;
 
 /// <summary>A pooler as its controller registers it in etcd: <see cref="PoolerInfo"/> as JSON.</summary>
 internal static class PoolerRegistration
 {
     public static string ToJson(PoolerInfo pooler) => JsonSerializer.Serialize(pooler, EngineJson.Default.PoolerInfo);
 
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    /// <summary>Parses the output of ToJson; null for any other text.</summary>
     public static PoolerInfo? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.PoolerInfo);
 }

@@ -14,6 +14,7 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="Database">The name of the target database.</param>
 /// <param name="SourceDatabase">The name of the source database.</param>
 internal sealed record Redirect(Guid RunId, RedirectState State, string Host, int Port, string Database, string SourceDatabase)
+    : IKeyedRecord
 {
     /// <summary>True when the target is in this cluster. The poolers then point to the current primary, not to the host and port.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
@@ -58,10 +59,9 @@ internal sealed record Redirect(Guid RunId, RedirectState State, string Host, in
     internal NodeConfig? NodeAt(IEnumerable<NodeConfig> nodes) =>
         nodes.FirstOrDefault(n => n.Port == Port && string.Equals(n.Host, Host, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Serializes the record for etcd.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.Redirect);
+    public static string Key => StoreKeys.Redirect;
 
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    /// <summary>Parses the output of ToJson; null for any other text.</summary>
     public static Redirect? FromJson(string? json) =>
         EngineJson.Read(json, EngineJson.Default.Redirect) is { IsUsable: true } redirect ? redirect : null;
 

@@ -42,7 +42,7 @@ internal static class RedirectRecord
             }
 
             StoreOperation change = redirect.Before is { } before
-                ? new StoreOperation.Put(StoreKeys.Redirect, before.ToJson())
+                ? before.Put()
                 : new StoreOperation.Delete(StoreKeys.Redirect);
             var commit = await store.CommitAsync([Unchanged(entry)], [change], cancellationToken);
             if (commit.Succeeded)

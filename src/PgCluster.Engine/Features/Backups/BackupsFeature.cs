@@ -19,7 +19,7 @@ internal sealed class BackupsFeature : Feature
 
     /// <summary>The last restore; null when there was none, or the cluster has taken another system identifier since.</summary>
     public override IDataReplacement? FindReplacement(ClusterState state) =>
-        EngineJson.ReadOrRefuse(state[StoreKeys.Restore], EngineJson.Default.RestoreRecord) is { } restore
+        state.Read<RestoreRecord>() is { } restore
         && restore.SystemIdentifier == state.Cluster?.SystemIdentifier ? restore : null;
 
     public override NodeDuty CreateDuty(NodeContext node, NodeStepDown stepDown, ServerStart start) => new BackupDuty(node);

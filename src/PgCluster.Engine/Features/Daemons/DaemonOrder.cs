@@ -7,13 +7,7 @@ namespace PgCluster.Engine.Features.Daemons;
 /// <summary>What a daemon is told to do.</summary>
 /// <param name="Kind">What.</param>
 /// <param name="DrainTimeout">How long connections of the one that ends may go on; null for its agent.drain_timeout.</param>
-internal sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout = null)
-{
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.DaemonOrder);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static DaemonOrder? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.DaemonOrder);
-}
+internal sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout = null) : IJsonRecord;
 
 /// <summary>What a daemon can be told.</summary>
 internal enum DaemonOrderKind

@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Features.Delegation;
 /// <summary>An operation that a client has planned and asks an agent to run. Exactly one request is set.</summary>
 /// <param name="Plan">The plan that the operator has seen.</param>
 /// <param name="Options">The client's timeouts.</param>
-internal sealed record OperationOrder(OperationPlan Plan, FailoverConfig Options)
+internal sealed record OperationOrder(OperationPlan Plan, FailoverConfig Options) : IJsonRecord
 {
     public FailoverRequest? Failover { get; init; }
 
@@ -15,9 +15,7 @@ internal sealed record OperationOrder(OperationPlan Plan, FailoverConfig Options
 
     public SettingsRequest? Settings { get; init; }
 
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.OperationOrder);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
+    /// <summary>Parses the output of ToJson; null for any other text.</summary>
     public static OperationOrder? FromJson(string json) =>
         EngineJson.Read(json, EngineJson.Default.OperationOrder) is { Plan: not null, Options: not null } order ? order : null;
 }
@@ -25,7 +23,7 @@ internal sealed record OperationOrder(OperationPlan Plan, FailoverConfig Options
 /// <summary>The progress of an operation that an agent runs.</summary>
 /// <param name="Plan">Its plan.</param>
 /// <param name="Events">The events after those that the caller has.</param>
-internal sealed record OperationStatus(OperationPlan Plan, IReadOnlyList<StepEvent> Events)
+internal sealed record OperationStatus(OperationPlan Plan, IReadOnlyList<StepEvent> Events) : IJsonRecord
 {
     /// <summary>The report; null while the operation is running.</summary>
     public OperationReport? Report { get; init; }
@@ -35,11 +33,6 @@ internal sealed record OperationStatus(OperationPlan Plan, IReadOnlyList<StepEve
 
     /// <summary>The result of taking a node out of service; null for other operations.</summary>
     public NodeSuspension? Suspension { get; init; }
-
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.OperationStatus);
-
-    /// <summary>Parses the output of <see cref="ToJson"/>; null for any other text.</summary>
-    public static OperationStatus? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.OperationStatus);
 }
 
 /// <summary>One call of an <see cref="IOperationObserver"/>: a step has either started or finished.</summary>

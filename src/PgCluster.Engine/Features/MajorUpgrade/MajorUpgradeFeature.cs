@@ -13,10 +13,11 @@ internal sealed class MajorUpgradeFeature : Feature
 
     /// <summary>The last major upgrade; null when there was none, or the cluster has taken another system identifier since.</summary>
     public override IDataReplacement? FindReplacement(ClusterState state) =>
-        EngineJson.ReadOrRefuse(state[StoreKeys.Upgrade], EngineJson.Default.UpgradeRecord) is { } upgrade
+        state.Read<UpgradeRecord>() is { } upgrade
         && upgrade.Identifier == state.Cluster?.SystemIdentifier ? upgrade : null;
 
-    public override NodeDuty CreateDuty(NodeContext node, NodeStepDown stepDown, ServerStart start) => new UpgradeDuty(node, stepDown, start);
+    public override NodeDuty CreateDuty(NodeContext node, NodeStepDown stepDown, ServerStart start) =>
+        new UpgradeDuty(node, stepDown, start);
 
     public override IEnumerable<PreflightCheck> Check(CheckupFacts facts) => UpgradeCheckup.Run(facts.View);
 

@@ -200,7 +200,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                 new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision),
             ],
             [
-                new StoreOperation.Put(StoreKeys.Cluster, identity.ToJson()),
+                identity.Put(),
                 new StoreOperation.Delete(StoreKeys.Released),
                 .. (_replaced is null ? [] : LeadershipKeys).Select(key => new StoreOperation.Delete(key)),
             ],
@@ -217,11 +217,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     private async Task<string> LeadAsync(CancellationToken cancellationToken)
     {
         var wanted = new PrimaryAddress(Primary.Host, Primary.Port).ToString();
-        while ((await Store.GetLeaderAsync(cancellationToken))?.Node != Primary.Name
-            || (await Store.GetAsync(Keys.Primary, cancellationToken))?.Value != wanted)
-        {
-            await Task.Delay(Poll, Time, cancellationToken);
-        }
+        await Time.WaitWhileAsync(
+            async () => (await Store.GetLeaderAsync(cancellationToken))?.Node != Primary.Name
+                || (await Store.GetAsync(Keys.Primary, cancellationToken))?.Value != wanted,
+            Poll, cancellationToken);
 
         return $"{Primary.Name} is the leader, and {wanted} is published";
     }

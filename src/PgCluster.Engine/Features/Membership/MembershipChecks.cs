@@ -67,7 +67,7 @@ internal static class MembershipChecks
 
     /// <summary>Of a node that is changed what was asked for, and nothing else.</summary>
     internal static MemberRecord RecordOf(SetNodeRequest request) =>
-        NodeOption.All.Aggregate(new MemberRecord { By = request.Actor }, (record, option) => option.Request(record, request));
+        NodeOption.All.Aggregate(new MemberRecord { By = request.Actor }, (record, option) => option.Merge(record, request));
 
     private static OperationPlan Plan(string kind, MembershipFacts facts, PreflightCheck[] checks) => new()
     {

@@ -142,7 +142,7 @@ internal sealed class PoolerRoute : IClientRoute
         _announced = true;
         var announced = await _store.CommitAsync(
             [new StoreCondition.CreateRevisionIs(_lock.Key, _lock.CreateRevision), RedirectRecord.Unchanged(entry)],
-            [new StoreOperation.Put(StoreKeys.Redirect, _redirect.ToJson())], cancellationToken);
+            [_redirect.Put()], cancellationToken);
         if (!announced.Succeeded)
         {
             throw new PgClusterException(

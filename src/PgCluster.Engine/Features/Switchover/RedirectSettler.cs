@@ -53,7 +53,7 @@ internal sealed partial class RedirectSettler(
             // Earlier versions recorded only the address, so the poolers would stay on that server after a failover.
             await store.CommitAsync(
                 [RedirectRecord.Unchanged(entry)],
-                [new StoreOperation.Put(StoreKeys.Redirect, (current with { InCluster = true }).ToJson())], cancellationToken);
+                [(current with { InCluster = true }).Put()], cancellationToken);
         }
 
         if (!locked && current is { State: RedirectState.Active, InCluster: false, Servers: not null })
@@ -104,7 +104,7 @@ internal sealed partial class RedirectSettler(
             var answers = await search.Answers;
             var next = current.AtPrimary([.. answers.Where(a => a.WhyNot is null).Select(a => a.Server)]);
             if (next != current && (await store.CommitAsync(
-                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, next.ToJson())],
+                [RedirectRecord.Unchanged(entry)], [next.Put()],
                 cancellationToken)).Succeeded)
             {
                 LogOtherCluster(

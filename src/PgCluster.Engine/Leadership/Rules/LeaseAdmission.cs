@@ -48,7 +48,8 @@ internal sealed class LeaseAdmission
     /// <exception cref="PgClusterException">The <see cref="Refusal"/>.</exception>
     public IReadOnlyList<StoreCondition> GetConditions() => Refusal is not null ? throw Refusal :
     [
-        .. _keys.Select(key => key == StoreKeys.Leader && Request.LeaderKeyHasExpired ? new StoreCondition.Absent(key) : _state.Unchanged(key))
+        .. _keys.Select(key =>
+            key == StoreKeys.Leader && Request.LeaderKeyHasExpired ? new StoreCondition.Absent(key) : _state.Unchanged(key))
             .Append(Request.Operation?.HoldsLock).OfType<StoreCondition>(),
     ];
 

@@ -34,7 +34,9 @@ internal sealed record LeaseRequest(string Node, LeaseClaim Claim, PostgresStatu
 }
 
 /// <summary>The result of the votes, or of a comparison with the other nodes' reports. Each property is null for no objection.</summary>
-/// <param name="MissingWal">From <see cref="PrimaryStartRule"/>, <see cref="ElectionRule"/> or <see cref="Engine.Replication.CommitQuorum"/>.</param>
+/// <param name="MissingWal">
+/// From <see cref="PrimaryStartRule"/>, <see cref="ElectionRule"/> or <see cref="Engine.Replication.CommitQuorum"/>.
+/// </param>
 /// <param name="CannotLead"><see cref="NodeReport.CannotLead"/> of this node's own vote.</param>
 /// <param name="LastLeaderSighting">A node's evidence that the last leader's server is still running.</param>
 internal sealed record PeerFindings(string? MissingWal, string? CannotLead, string? LastLeaderSighting);

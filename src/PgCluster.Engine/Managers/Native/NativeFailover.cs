@@ -88,7 +88,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         };
         var announced = await Store.CommitAsync(
             [new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision)],
-            [new StoreOperation.Put(StoreKeys.Operation, decision.ToJson())],
+            [decision.Put()],
             cancellationToken);
         return announced.Succeeded
             ? held
@@ -166,10 +166,10 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     private async Task<string> UntilPromisesExpireAsync(string[] nodes, CancellationToken cancellationToken)
     {
-        while ((await Store.GetReportsAsync(cancellationToken)).Any(report => report.IsPromised == true && nodes.Contains(report.Name)))
-        {
-            await Task.Delay(Config.Agent.ProbeInterval / 4, Time, cancellationToken);
-        }
+        await Time.WaitWhileAsync(
+            async () =>
+                (await Store.GetReportsAsync(cancellationToken)).Any(report => report.IsPromised == true && nodes.Contains(report.Name)),
+            Config.Agent.ProbeInterval / 4, cancellationToken);
 
         return "no agent confirms the last leader";
     }

@@ -73,12 +73,11 @@ internal sealed class NativeManager : IClusterManager
         var (ended, began, round) = (await end(), cluster.Time.GetTimestamp(), cluster.Config.Agent.ProbeInterval);
         try
         {
-            while (ended is not null && cluster.Config.Failover.Mode == FailoverMode.Automatic
-                && cluster.Time.GetElapsedTime(began) < 5 * round
-                && await cluster.Store.GetLastLeaderAsync(cancellationToken) is { MayStillRun: true })
-            {
-                await Task.Delay(round / 10, cluster.Time, cancellationToken);
-            }
+            await cluster.Time.WaitWhileAsync(
+                async () => ended is not null && cluster.Config.Failover.Mode == FailoverMode.Automatic
+                    && cluster.Time.GetElapsedTime(began) < 5 * round
+                    && await cluster.Store.GetLastLeaderAsync(cancellationToken) is { MayStillRun: true },
+                round / 10, cancellationToken);
         }
         catch (PgClusterException)
         {

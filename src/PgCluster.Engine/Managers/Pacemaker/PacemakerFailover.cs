@@ -266,10 +266,9 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     /// <summary>It has to have stopped first, which Pacemaker sees to.</summary>
     private async Task<string> BringBackAsync(string name, CancellationToken cancellationToken)
     {
-        while (await LookAsync(name, cancellationToken) is { Postgres.PostmasterPid: not 0, Postgres.Role: NodeRole.Primary })
-        {
-            await Task.Delay(BetweenLooks, Time, cancellationToken);
-        }
+        await Time.WaitWhileAsync(
+            async () => await LookAsync(name, cancellationToken) is { Postgres.PostmasterPid: not 0, Postgres.Role: NodeRole.Primary },
+            BetweenLooks, cancellationToken);
 
         return await agents.Of(name).SettleAsync(Token, AddressOf(Target.Name), cancellationToken);
     }

@@ -103,10 +103,9 @@ internal sealed class PatroniAdoption(ClusterScope cluster, ClusterConfig file, 
             throw new PgClusterException(Reason.PlanStale, "the cluster was initialized, or its members were changed, after planning");
         }
 
-        while ((await Store.GetReportsAsync(cancellationToken)).Count(r => r.MembersRevision >= commit.Revision) < All.Length)
-        {
-            await Task.Delay(PollInterval, Time, cancellationToken);
-        }
+        await Time.WaitWhileAsync(
+            async () => (await Store.GetReportsAsync(cancellationToken)).Count(r => r.MembersRevision >= commit.Revision) < All.Length,
+            PollInterval, cancellationToken);
 
         return string.Join("; ", Config.Nodes
             .SelectMany(node => NodeSettings.Differences(node, Adopted.Config.Node(node.Name)).Select(change => $"{node.Name} {change}"))
@@ -131,10 +130,9 @@ internal sealed class PatroniAdoption(ClusterScope cluster, ClusterConfig file, 
     private async Task<string> PauseAsync(CancellationToken cancellationToken)
     {
         await _api.SetPauseAsync(true, cancellationToken);
-        while (!(await AskMembersAsync(cancellationToken)).All(member => member is { IsPaused: true }))
-        {
-            await Task.Delay(PollInterval, Time, cancellationToken);
-        }
+        await Time.WaitWhileAsync(
+            async () => !(await AskMembersAsync(cancellationToken)).All(member => member is { IsPaused: true }),
+            PollInterval, cancellationToken);
 
         return "every member is paused; stop and disable Patroni on every node now";
     }
@@ -152,12 +150,11 @@ internal sealed class PatroniAdoption(ClusterScope cluster, ClusterConfig file, 
 
     private async Task<string> UntilStoppedAsync(CancellationToken cancellationToken)
     {
-        while ((await AskMembersAsync(cancellationToken)).Any(member => member is not null)
-            || (await new InitializeOperation(Adopted, request).LookAsync(cancellationToken)).Nodes
-                .Any(n => n.Survey is null || n.Survey.ManagerSessions?.Any(IsPatroni) == true))
-        {
-            await Task.Delay(PollInterval, Time, cancellationToken);
-        }
+        await Time.WaitWhileAsync(
+            async () => (await AskMembersAsync(cancellationToken)).Any(member => member is not null)
+                || (await new InitializeOperation(Adopted, request).LookAsync(cancellationToken)).Nodes
+                    .Any(n => n.Survey is null || n.Survey.ManagerSessions?.Any(IsPatroni) == true),
+            PollInterval, cancellationToken);
 
         return "Patroni neither responds nor is connected to any server";
     }

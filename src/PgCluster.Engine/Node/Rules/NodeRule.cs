@@ -151,7 +151,8 @@ internal static class NodeRule
     private static bool IsFailingOver(NodeSituation s) => s.Decision is { State: DecisionState.Running } && s.Decision.From == s.Self;
 
     /// <summary>A server that an operator stopped stays down.</summary>
-    private static bool MayStart(NodeSituation s) => s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended);
+    private static bool MayStart(NodeSituation s) =>
+        s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended);
 
     private static NodeAction PrimaryThatIsDown(NodeSituation s) => s switch
     {

@@ -136,11 +136,11 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
                 state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Cluster),
             ],
             [
-                new StoreOperation.Put(StoreKeys.Restore, record.ToJson()),
-                new StoreOperation.Put(StoreKeys.Cluster, (identity with { Incarnation = cluster.NextIncarnation }).ToJson()),
+                record.Put(),
+                (identity with { Incarnation = cluster.NextIncarnation }).Put(),
                 node.OnlyReadsRepository
                     ? new StoreOperation.Delete(StoreKeys.BackupRequest)
-                    : new StoreOperation.Put(StoreKeys.BackupRequest, backup.ToJson()),
+                    : backup.Put(),
                 .. obsolete,
             ],
             CancellationToken.None);

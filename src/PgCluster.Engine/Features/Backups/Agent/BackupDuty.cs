@@ -16,7 +16,8 @@ internal sealed class BackupDuty(NodeContext node) : NodeDuty
     public override bool UsesDataDirectory => Work.Recovery.IsInPlace;
 
     /// <summary>A backup does not count, because pgBackRest resumes it.</summary>
-    public override bool PreventsHandoff => Work.Recovery.State is { Progress: not null, Order.Purpose: not RecoveryPurposes.ScheduledTest };
+    public override bool PreventsHandoff =>
+        Work.Recovery.State is { Progress: not null, Order.Purpose: not RecoveryPurposes.ScheduledTest };
 
     public override DutyStep? Decide(NodeSituation situation, ClusterState state) => RestoreRule.Decide(situation);
 

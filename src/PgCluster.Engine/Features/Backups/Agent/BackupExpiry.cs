@@ -94,10 +94,10 @@ internal sealed partial class BackupExpiry(NodeContext node)
     private async Task AnnounceAsync(IStoreLease lease, CancellationToken cancellationToken)
     {
         StoreOperation[] put = [new StoreOperation.Put(StoreKeys.BackupExpiry, node.Self.Name, lease)];
-        while (!(await node.Store.CommitAsync([new StoreCondition.Absent(StoreKeys.BackupExpiry)], put, cancellationToken)).Succeeded)
-        {
-            await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken);
-        }
+        await node.Time.WaitWhileAsync(
+            async () =>
+                !(await node.Store.CommitAsync([new StoreCondition.Absent(StoreKeys.BackupExpiry)], put, cancellationToken)).Succeeded,
+            node.Config.Agent.ProbeInterval, cancellationToken);
     }
 
     private Task<RepositoryUser[]> AskAllAsync(CancellationToken cancellationToken) =>

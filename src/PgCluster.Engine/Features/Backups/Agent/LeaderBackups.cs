@@ -151,7 +151,7 @@ internal sealed partial class LeaderBackups(NodeContext node)
     {
         if (node.Lease.Holding is { } holding)
         {
-            await node.Store.CommitAsync([holding], [new StoreOperation.Put(StoreKeys.BackupStatus, status.ToJson())], cancellationToken);
+            await node.Store.CommitAsync([holding], [status.Put()], cancellationToken);
             if (answered is not null)
             {
                 await node.Store.CommitAsync(

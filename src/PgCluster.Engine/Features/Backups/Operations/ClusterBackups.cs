@@ -208,7 +208,7 @@ internal sealed class ClusterBackups(ClusterScope cluster)
     /// <summary>False while another request is waiting.</summary>
     private async Task<bool> TryQueueAsync(BackupRequest request, CancellationToken cancellationToken) =>
         await cluster.Store.GetAsync(StoreKeys.BackupRequest, cancellationToken) is null && (await cluster.Store.CommitAsync(
-            [new StoreCondition.Absent(StoreKeys.BackupRequest)], [new StoreOperation.Put(StoreKeys.BackupRequest, request.ToJson())],
+            [new StoreCondition.Absent(StoreKeys.BackupRequest)], [request.Put()],
             cancellationToken)).Succeeded;
 
     private async Task WaitAsync(Func<Task<bool>> isPending, IProgress<string>? progress, CancellationToken cancellationToken)

@@ -7,21 +7,16 @@ namespace PgCluster.Engine.Features.Backups;
 /// <summary>The cluster that writes to a stanza. A cluster on copied disks has the same system identifier, which proves nothing.</summary>
 /// <param name="InitializedAt">See <see cref="ClusterRecord.InitializedAt"/>.</param>
 /// <param name="Places">See <see cref="NodeReport.Place"/>.</param>
-internal sealed record StanzaOwner(DateTimeOffset InitializedAt, string[] Addresses, string[] Places)
+internal sealed record StanzaOwner(DateTimeOffset InitializedAt, string[] Addresses, string[] Places) : IJsonRecord
 {
     /// <summary>A cluster may lose its etcd, get new addresses or move to new machines, but a copy differs in two of these.</summary>
     public bool IsSameAs(StanzaOwner other) =>
         new[] { InitializedAt == other.InitializedAt, Addresses.Intersect(other.Addresses).Any(), Places.Intersect(other.Places).Any() }
             .Count(isSame => isSame) >= 2;
-
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.StanzaOwner);
 }
 
 /// <summary>What new hosts need besides the data. It is stored with the newest backup, and may contain secrets.</summary>
 /// <param name="Rules">The rules of pg_hba.conf that are not generated; null if the file cannot be managed.</param>
 /// <param name="AllowFrom">postgres.allow_from.</param>
 internal sealed record ClusterManifest(
-    SettingValues Settings, IReadOnlyList<string>? Rules, IReadOnlyList<string> AllowFrom, DatabaseNeeds Needs)
-{
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.ClusterManifest);
-}
+    SettingValues Settings, IReadOnlyList<string>? Rules, IReadOnlyList<string> AllowFrom, DatabaseNeeds Needs) : IJsonRecord;

@@ -4,7 +4,7 @@ using System.Text.Json.Serialization;
 namespace PgCluster.Engine.Features.Backups;
 
 /// <summary>Value of <c>/backup/status</c>: the leader's last survey of the repository, and the outcome of its last backup.</summary>
-internal sealed record BackupStatus(DateTimeOffset SurveyedAt)
+internal sealed record BackupStatus(DateTimeOffset SurveyedAt) : IKeyedRecord
 {
     /// <summary>Why the repository could not be read, or cannot be used; null when it can.</summary>
     public string? Error { get; init; }
@@ -26,20 +26,20 @@ internal sealed record BackupStatus(DateTimeOffset SurveyedAt)
     /// <summary>Null when the last backup succeeded.</summary>
     public BackupFailure? Failure { get; init; }
 
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.BackupStatus);
+    public static string Key => StoreKeys.BackupStatus;
 }
 
 /// <param name="RequestId">Null for a scheduled backup.</param>
 internal sealed record BackupFailure(DateTimeOffset At, string Error, string? RequestId);
 
 /// <summary>Value of <c>/backup/request</c>. It outlives a failover, so the next leader takes the backup.</summary>
-internal sealed record BackupRequest(string Id, BackupType Type)
+internal sealed record BackupRequest(string Id, BackupType Type) : IKeyedRecord
 {
     /// <summary>True to make this cluster the <see cref="StanzaOwner"/> first.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool TakesOver { get; init; }
 
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.BackupRequest);
+    public static string Key => StoreKeys.BackupRequest;
 }
 
 /// <summary>The keys under <see cref="StoreKeys.Backup"/>, read at one revision.</summary>

@@ -85,7 +85,7 @@ internal sealed record SideServerRecord(RestoredServer Server, string Home, IRea
 /// <param name="SystemIdentifier">The system identifier of the restored data.</param>
 /// <param name="ReplacedIdentifier">The system identifier of the replaced data. It differs after a restore into a new cluster.</param>
 internal sealed record RestoreRecord(string Id, string Node, int Timeline, string SystemIdentifier, string ReplacedIdentifier)
-    : IDataReplacement
+    : IDataReplacement, IKeyedRecord
 {
     /// <summary>The timeline of the replaced data; null when it is of another system, and from 0.2.0.</summary>
     public int? ReplacedTimeline { get; init; }
@@ -117,5 +117,5 @@ internal sealed record RestoreRecord(string Id, string Node, int Timeline, strin
     /// <summary>True until the restored server has acquired the leader lease.</summary>
     public bool IsPending(LastLeader? last) => !(last?.Timeline >= Timeline);
 
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RestoreRecord);
+    public static string Key => StoreKeys.Restore;
 }

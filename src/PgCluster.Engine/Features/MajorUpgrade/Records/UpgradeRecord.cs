@@ -26,7 +26,7 @@ internal static class UpgradePhases
 /// <param name="Node">The node that is to become the leader when the hold ends.</param>
 /// <param name="Term">The term of the leader that was stopped. The id of the poolers' pause follows from it.</param>
 internal sealed record UpgradeRecord(string Id, string Phase, int From, int To, string OldIdentifier, string Node, string Term)
-    : IDataReplacement
+    : IDataReplacement, IKeyedRecord
 {
     /// <summary>
     /// The create revision of the cluster lock under which the servers are stopped; null otherwise. No node may become the leader until
@@ -83,7 +83,7 @@ internal sealed record UpgradeRecord(string Id, string Phase, int From, int To, 
 
     public bool KeepsOldVersionOn(string node) => Phase == UpgradePhases.Upgraded && RollbackNode == node;
 
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.UpgradeRecord);
+    public static string Key => StoreKeys.Upgrade;
 }
 
 /// <summary>The change of the cluster's identity, with the records that a rollback needs.</summary>

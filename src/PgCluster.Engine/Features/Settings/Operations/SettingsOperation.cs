@@ -96,10 +96,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
 
     private async Task<string> WaitForPoolersAsync(string[] poolers, CancellationToken cancellationToken)
     {
-        while (poolers.Except(await ListLoadedAsync()).Any())
-        {
-            await Task.Delay(PollInterval, Time, cancellationToken);
-        }
+        await Time.WaitWhileAsync(async () => poolers.Except(await ListLoadedAsync()).Any(), PollInterval, cancellationToken);
 
         return $"the rules are in force on {string.Join(", ", poolers)}";
 
@@ -203,11 +200,10 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         var servers = await Task.WhenAll(nodes.Select(async node =>
         {
             var began = Time.GetTimestamp();
-            while (waitForStart && (await ServerOfAsync(node, cancellationToken)).State != NodeState.Running
-                && Time.GetElapsedTime(began) < Options.RestartTimeout)
-            {
-                await Task.Delay(PollInterval, Time, cancellationToken);
-            }
+            await Time.WaitWhileAsync(
+                async () => waitForStart && (await ServerOfAsync(node, cancellationToken)).State != NodeState.Running
+                    && Time.GetElapsedTime(began) < Options.RestartTimeout,
+                PollInterval, cancellationToken);
 
             return (Node: node, (await Peers.Settings(node).ConfirmAsync(revision, cancellationToken)).Settings);
         }));

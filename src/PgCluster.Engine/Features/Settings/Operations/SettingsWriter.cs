@@ -18,7 +18,7 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
         }
 
         var record = new SettingsRecord(proposal.Fallback, Next.Number) { Rollout = new(Next, nodes, operation.LockRevision) };
-        await CommitAsync(entry, operation, [new StoreOperation.Put(StoreKeys.Settings, record.ToJson())], cancellationToken);
+        await CommitAsync(entry, operation, [record.Put()], cancellationToken);
     }
 
     public async Task AcceptAsync(OperationToken operation, CancellationToken cancellationToken)
@@ -30,7 +30,7 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
             await CommitAsync(
                 entry, operation,
                 [
-                    new StoreOperation.Put(StoreKeys.Settings, new SettingsRecord(Next, Next.Number).ToJson()),
+                    new SettingsRecord(Next, Next.Number).Put(),
                     new StoreOperation.Put(
                         StoreKeys.SettingsRevision(Next.Number), SettingsHistory.EntryOf(proposal.Fallback, Next).ToJson()),
                     .. surplus.Take(1).Select(key => new StoreOperation.Delete(key)),
@@ -48,7 +48,7 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
         return SettingsRecord.Read(entry) is { } record && record.Rollout?.LockRevision == lockRevision
             && (await store.CommitAsync(
                 [StoreCondition.Unchanged(StoreKeys.Settings, entry)],
-                [new StoreOperation.Put(StoreKeys.Settings, (record with { Rollout = null }).ToJson())], cancellationToken)).Succeeded;
+                [(record with { Rollout = null }).Put()], cancellationToken)).Succeeded;
     }
 
     private async Task CommitAsync(

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Features.Settings;
 /// <summary>The desired settings and pg_hba.conf rules of a cluster.</summary>
 /// <param name="Current">The accepted revision.</param>
 /// <param name="LastNumber">The highest revision number that was used, also by a rollout that failed.</param>
-internal sealed record SettingsRecord(SettingsRevision Current, long LastNumber)
+internal sealed record SettingsRecord(SettingsRevision Current, long LastNumber) : IKeyedRecord
 {
     public static SettingsRecord Empty { get; } = new(new(0), 0);
 
@@ -22,7 +22,7 @@ internal sealed record SettingsRecord(SettingsRevision Current, long LastNumber)
             ? rollout.Revision
             : Current;
 
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.SettingsRecord);
+    public static string Key => StoreKeys.Settings;
 }
 
 /// <param name="Nodes">The nodes that the rollout has reached.</param>
@@ -30,7 +30,7 @@ internal sealed record SettingsRecord(SettingsRevision Current, long LastNumber)
 internal sealed record SettingsRollout(SettingsRevision Revision, IReadOnlyList<string> Nodes, long LockRevision);
 
 /// <summary>One version of the desired state. Revision 0 manages nothing.</summary>
-internal sealed record SettingsRevision(long Number)
+internal sealed record SettingsRevision(long Number) : IJsonRecord
 {
     /// <summary>Null while the cluster does not manage settings.</summary>
     public SettingValues? Settings { get; init; }
@@ -42,10 +42,6 @@ internal sealed record SettingsRevision(long Number)
     /// In the history: the masked values and rules that are the same as in the previous revision. Version 0.2.0 lists none.
     /// </summary>
     public IReadOnlyList<string>? KeptSecrets { get; init; }
-
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.SettingsRevision);
-
-    public static SettingsRevision? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.SettingsRevision);
 }
 
 /// <summary>Values by lower-case setting name.</summary>

@@ -13,6 +13,8 @@ internal abstract record SlotChange(string Slot)
     /// <summary>Advances the slot to <paramref name="To"/>, or as far as the server has WAL.</summary>
     public sealed record Advance(string Slot, Lsn To) : SlotChange(Slot);
 
-    /// <summary>Clears the slot's xmin and catalog_xmin and keeps its restart_lsn; see <see cref="Engine.Replication.SlotHorizon"/>.</summary>
+    /// <summary>
+    /// Clears the slot's xmin and catalog_xmin and keeps its restart_lsn; see <see cref="Engine.Replication.SlotHorizon"/>.
+    /// </summary>
     public sealed record ClearXmin(string Slot) : SlotChange(Slot);
 }
