@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using PgCluster.Agent.Grpc;
 using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Store;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Bench.Observation;

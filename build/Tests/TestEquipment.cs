@@ -14,7 +14,7 @@ sealed class TestEquipment(Repository repository, TestSelection selection, TextW
         ($"{Hosts}/image.sh bookworm", TestAreas.OnHosts, false),
         ($"{Hosts}/image.sh trixie", ["Privileges"], false),
         ($"{Hosts}/next-version.sh", ["HostMajorUpgrade", "AdoptedMajorUpgrade"], false),
-        ("build/postgres-versions.sh 15 17 18", [.. TestAreas.MajorUpgrades, "UpgradedBackups"], false),
+        ("build/postgres-versions.sh 15 17 18", [.. TestAreas.MajorUpgrades, "UpgradedBackups", "Upgrade"], false),
         ($"build/released.sh agent {PreviousRelease}", ["Upgrade"], false),
         ($"build/released.sh module {PreviousRelease}", ["HostUpgrade"], false),
         ("build/released.sh agent ea5a2a7", ["Upgrade"], true),

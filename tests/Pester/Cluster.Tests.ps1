@@ -1,4 +1,4 @@
-# Area: Operations, quick
+# Area: Delegation/Operations, quick
 # On a real cluster: a playground of its own.
 
 BeforeAll {

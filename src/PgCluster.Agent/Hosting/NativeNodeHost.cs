@@ -28,7 +28,12 @@ internal sealed partial class NativeNodeHost(
     public async Task<bool> WorkAsync(DaemonHandoff handoff, HandoffAttempt attempt, CancellationToken cancellationToken)
     {
         var log = logs.CreateLogger(typeof(SuperviseHost));
-        var members = await ReadMembersAsync(store, log, cancellationToken);
+
+        // After a restart during an outage of etcd, the primary runs only until this agent's last promise expires.
+        var isUrgent = parts.Memory is null && !handoff.ReplacesAnother && loaded.Config.Leader.Failsafe
+            && loaded.Config.Nodes.Any(n => n.Name == nodeName);
+        using var limit = new TimeLimit(isUrgent ? loaded.Config.Leader.Ttl / 10 : Timeout.InfiniteTimeSpan, time, cancellationToken);
+        var members = await ReadMembersAsync(store, log, limit.Token);
         var membership = new ClusterMembership(loaded.Config, members);
         if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } member)
         {
@@ -166,6 +171,7 @@ internal sealed partial class NativeNodeHost(
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
+            LogNotRead(log, "no response yet");
             return Members.Unread;
         }
     }

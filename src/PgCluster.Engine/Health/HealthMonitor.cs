@@ -17,7 +17,7 @@ internal sealed class HealthMonitor(
     private readonly NodeProber _prober = new(peers, config, config.Health.ProbeTimeout, time);
     private readonly Dictionary<string, NodeHealthTracker> _nodes = config.Nodes.ToDictionary(
         n => n.Name, n => new NodeHealthTracker(n.Name, time), StringComparer.Ordinal);
-    private readonly KeptLease _lease = new(store, config.Health.ObserverTimeout);
+    private readonly KeptLease _lease = new(store, config.Health.ObserverTimeout, time);
     private readonly Episode _trouble = new(time);
     private long _writtenAt;
     private volatile bool _written;

@@ -25,8 +25,7 @@ internal sealed partial class TermContinuation(NodeContext node, NodeFailsafe fa
             store =
                 store is { IsCompleted: true, Result: false } ? node.StoreAnswersAsync(node.Config.Leader.Ttl, cancellationToken) : store;
             var interval = Task.Delay(Interval, node.Time, CancellationToken.None);
-            if ((await Task.WhenAny(store, interval) == store && await store)
-                || node.Status is not { Role: NodeRole.Primary, PostmasterPid: > 0, Deposed: false, ShuttingDown: false })
+            if (await Task.WhenAny(store, interval) == store && await store)
             {
                 return;
             }
@@ -46,12 +45,13 @@ internal sealed partial class TermContinuation(NodeContext node, NodeFailsafe fa
 
     private async Task<bool> IsConfirmedAsync(LeaderRecord term, CancellationToken cancellationToken)
     {
-        using var limit = new TimeLimit(Interval * 4, node.Time, cancellationToken);
+        using var limit = new TimeLimit(node.Config.Leader.Ttl / 3, node.Time, cancellationToken);
         try
         {
-            return await failsafe.RequestAsync(term, storeIsFull: false, limit.Token);
+            return await node.ProbeAsync(limit.Token) is { Role: NodeRole.Primary, PostmasterPid: > 0, Deposed: false, ShuttingDown: false }
+                && await failsafe.RequestAsync(term, storeIsFull: false, limit.Token);
         }
-        catch (OperationCanceledException)
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
             return false;
         }

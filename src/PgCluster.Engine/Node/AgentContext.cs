@@ -37,7 +37,7 @@ internal abstract class AgentContext(
     public string Address => new PrimaryAddress(self.Host, self.Port).ToString();
 
     /// <summary>This node's report in etcd.</summary>
-    public ReportKey Report { get; } = new(self.Name, PlaceOf(machine, self), config.Agent.StateTtl, store);
+    public ReportKey Report { get; } = new(self.Name, PlaceOf(machine, self), config.Agent.StateTtl, store, time);
 
     /// <summary>The server as last probed; null before the first probe.</summary>
     public PostgresStatus? Status

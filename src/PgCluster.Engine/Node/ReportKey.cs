@@ -5,9 +5,9 @@ namespace PgCluster.Engine.Node;
 /// <summary>A node's report in etcd. It is bound to a lease of the node's agent, and only one agent may write it.</summary>
 /// <param name="place">This agent's machine and data directory, as its reports state them.</param>
 /// <param name="timeToLive">How long the report outlives the agent.</param>
-internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store) : IAsyncDisposable
+internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store, TimeProvider time) : IAsyncDisposable
 {
-    private readonly KeptLease _lease = new(store, timeToLive);
+    private readonly KeptLease _lease = new(store, timeToLive, time);
     private (IStoreLease Lease, string Content, DateTimeOffset At)? _written;
 
     /// <summary>True while the lease is alive, which shows that etcd responds.</summary>

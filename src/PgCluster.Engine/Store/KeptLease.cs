@@ -1,8 +1,11 @@
 namespace PgCluster.Engine.Store;
 
 /// <summary>The lease below what a process says of itself: a new one whenever the last is lost. One caller at a time.</summary>
-internal sealed class KeptLease(IClusterStore store, TimeSpan timeToLive)
+internal sealed class KeptLease(IClusterStore store, TimeSpan timeToLive, TimeProvider time)
 {
+    // An agent that restarts during an outage of etcd must be back before the leader's promises expire.
+    private static readonly TimeSpan RevocationTimeout = TimeSpan.FromSeconds(1);
+
     /// <summary>Null until the store has answered.</summary>
     public IStoreLease? Current { get; private set; }
 
@@ -19,9 +22,10 @@ internal sealed class KeptLease(IClusterStore store, TimeSpan timeToLive)
     }
 
     /// <summary>Takes the keys away, unless a successor goes on writing them.</summary>
-    public ValueTask EndAsync(bool isFollowed = false)
+    public async ValueTask EndAsync(bool isFollowed = false)
     {
         (var ended, Current) = (Current, null);
-        return ended is null ? default : isFollowed ? ended.AbandonAsync() : ended.DisposeAsync();
+        var ending = (isFollowed ? ended?.AbandonAsync().AsTask() : ended?.DisposeAsync().AsTask()) ?? Task.CompletedTask;
+        await ending.WaitAsync(RevocationTimeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

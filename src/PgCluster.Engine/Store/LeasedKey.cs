@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Store;
 internal sealed partial class LeasedKey(
     IClusterStore store, string key, TimeSpan timeToLive, TimeSpan retry, TimeProvider time, ILogger logger)
 {
-    private readonly KeptLease _kept = new(store, timeToLive);
+    private readonly KeptLease _kept = new(store, timeToLive, time);
     private readonly Episode _trouble = new(time);
     private TaskCompletionSource _changed = new();
 

@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -23,9 +23,16 @@ internal sealed class MajorLab : VersionLab
 
     internal MajorUpgradeRequest Request => new() { To = New, SkipRehearsal = true, Actor = "it@here" };
 
-    internal static async Task<MajorLab> StartAsync(int from = 15, int to = 18, int nodes = 3)
+    protected override Dictionary<string, string> Settings =>
+        ReleasedAgent is null ? base.Settings : new(base.Settings) { ["agent.handoff_directory"] = Path.Combine(Home, "run") };
+
+    private string? ReleasedAgent { get; init; }
+
+    protected override Task<string> FindAgentAsync() => ReleasedAgent is null ? base.FindAgentAsync() : Task.FromResult(ReleasedAgent);
+
+    internal static async Task<MajorLab> StartAsync(int from = 15, int to = 18, int nodes = 3, string? releasedAgent = null)
     {
-        var lab = new MajorLab(from, to, nodes);
+        var lab = new MajorLab(from, to, nodes) { ReleasedAgent = releasedAgent };
         await lab.InitializeAsync();
         await lab.TurnOnSslAsync();
         await lab.ApplySettingsAsync(new() { ["work_mem"] = "5MB" });

@@ -13,9 +13,6 @@ public sealed class TestAreasTests
     public void Every_feature_has_tests_of_its_name() => Assert.All(
         Directory.GetDirectories(SourceTree.PathOf("src/PgCluster.Engine/Features")),
         feature => Assert.NotEmpty(TestAreas.Named(Tests, Path.GetFileName(feature))));
-                Assert.NotEmpty(areas);
-                Assert.Empty(areas.Except(Areas));
-            });
 
     [Fact]
     public void Every_Pester_file_has_an_area() =>

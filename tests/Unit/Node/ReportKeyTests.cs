@@ -13,7 +13,7 @@ public sealed class ReportKeyTests : IAsyncDisposable
     public ReportKeyTests()
     {
         _store.GrantLeaseAsync(default, Token).ReturnsForAnyArgs(_ => Substitute.For<IStoreLease>());
-        _key = new ReportKey("pg01", "here", TimeSpan.FromSeconds(10), _store);
+        _key = new ReportKey("pg01", "here", TimeSpan.FromSeconds(10), _store, TimeProvider.System);
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;

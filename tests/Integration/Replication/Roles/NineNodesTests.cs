@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -70,7 +71,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
                     var (roles, list) = (await lab.RolesAsync(), await lab.ListOfAsync("pg01"));
                     seen = $"{roles!.ToJson()}, {list.Text}";
                     string[] voters =
-                        [.. roles.Roles.Where(r => r.Value == MemberRole.Voter).Select(r => r.Key).Order(StringComparer.Ordinal)];
+                        [.. roles!.Roles.Where(r => r.Value == MemberRole.Voter).Select(r => r.Key).Order(StringComparer.Ordinal)];
                     return voters is ["pg01", "pg02" or "pg03" or "pg04" or "pg05", var elsewhere and ("pg06" or "pg07" or "pg08")]
                         && list.Standbys.SequenceEqual([elsewhere])
                         && roles.Roles.Values.Count(r => r == MemberRole.StandBy) == 3;

@@ -3,6 +3,7 @@ using System.Globalization;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
