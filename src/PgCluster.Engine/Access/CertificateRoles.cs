@@ -3,7 +3,7 @@ using System.Net;
 
 namespace PgCluster.Engine.Access;
 
-/// <summary>What somebody with a certificate of the cluster's CA may do. Each may do what those before may.</summary>
+/// <summary>The role of a certificate from the cluster's CA. Each role includes the privileges of the preceding ones.</summary>
 internal enum CallerRole
 {
     /// <summary>Sees the state of nodes, poolers, daemons and sessions.</summary>
@@ -12,16 +12,14 @@ internal enum CallerRole
     /// <summary>The host of a pooler without a node, with <c>tls.limit_proxies</c>: also reads the logins for its pooler.</summary>
     Proxy,
 
-    /// <summary>A person or script of <c>tls.operators</c>: also changes the cluster, and sees query text.</summary>
+    /// <summary>A user or script in <c>tls.operators</c>: also changes the cluster, and sees query text.</summary>
     Operator,
 
-    /// <summary>A host of the cluster: also votes and vouches.</summary>
+    /// <summary>A host of the cluster: also votes and confirms the leader.</summary>
     Member,
 }
 
-/// <summary>
-/// Decides by the names in a certificate. Nothing else tells callers apart: not where they call from, and not what they say of themselves.
-/// </summary>
+/// <summary>Authorizes callers only by the names in their certificates, never by their address or their own claims.</summary>
 internal static class CertificateRoles
 {
     private const string NodeAgent = "pgcluster.v1.NodeAgent/";
@@ -45,7 +43,7 @@ internal static class CertificateRoles
         StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant, ListWal, ReadWal, ReadLogins,
         ReadPackage);
 
-    // These calls are not for readers, but are not logged: they change nothing, or are made several times a second.
+    // These calls are not for readers, but are not logged, because they change nothing or occur several times a second.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "GetOpenTransactions", NodeAgent + "GetUnloggedTables", NodeAgent + "GetSessions",
         NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
@@ -55,11 +53,10 @@ internal static class CertificateRoles
         "pgcluster.v1.BackupAgent/SurveyRestore", "pgcluster.v1.BackupAgent/RequireVersion", ListWal, ReadWal, ReadLogins,
         ReadPackage, "pgcluster.v1.UpgradeAgent/SurveyData", "pgcluster.v1.UpgradeAgent/KeepRehearsal");
 
-    /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
+    /// <summary>Whether certificates have different roles. Without <c>tls.operators</c>, each has all privileges.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;
 
-    /// <summary>The role of a certificate.</summary>
-    /// <param name="names">Its common name, and the names and addresses it is good for.</param>
+    /// <param name="names">The certificate's common name and subject alternative names.</param>
     public static CallerRole Of(ClusterConfig config, IReadOnlyCollection<string> names)
     {
         if (!AreApart(config))

@@ -2,15 +2,15 @@ using System.Net;
 
 namespace PgCluster.Engine.Access;
 
-/// <summary>What a client of pgsql-cluster-manager may do, which has neither a certificate nor a token of its lock.</summary>
+/// <summary>Access rules for clients of pgsql-cluster-manager, which send neither a certificate nor a lock token.</summary>
 internal static class PgcmAccess
 {
-    /// <summary>Whether it may call from there.</summary>
+    /// <summary>Whether a client may call from this address.</summary>
     public static bool Admits(AgentConfig config, IPAddress? address) =>
         config.PgcmClients.Count == 0
         || (address is not null && config.PgcmClients.Any(client => HostPort.NetworkOf(client)?.Contains(address) == true));
 
-    /// <summary>The cluster's lock, if it can be that client's: it writes no purpose into it, and we always do.</summary>
+    /// <summary>Returns the cluster lock if it can belong to such a client. Unlike PgCluster, that client records no purpose.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>, <see cref="Reason.LockHeld"/>.</exception>
     public static StoreLockState OwnLock(StoreLockState? held) => held switch
     {

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Cluster;
 /// Value of <c>/cluster</c>: the cluster's identity, and the policy of its nodes. The initialization or the first leader creates it. Only
 /// an operator changes the identity. An agent does not touch a server that has another system identifier.
 /// </summary>
-/// <param name="SystemIdentifier">PostgreSQL's system identifier, made by initdb and the same on every server of the cluster.</param>
+/// <param name="SystemIdentifier">The identifier that initdb generated. It is the same on every server of the cluster.</param>
 /// <param name="InitializedAt">When it was written, by the writer's clock.</param>
 /// <param name="By">Who wrote it: user@host, or an agent.</param>
 internal sealed record ClusterRecord(string SystemIdentifier, string Name, DateTimeOffset InitializedAt, string By) : IKeyedRecord

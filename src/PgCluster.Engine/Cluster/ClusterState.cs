@@ -11,10 +11,10 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
 
     private View _view = new(null, null, null);
 
-    /// <summary>Who leads.</summary>
+    /// <summary>The current leader.</summary>
     public LeaderRecord? Leader => field ??= Read<LeaderRecord>();
 
-    /// <summary>Who led last.</summary>
+    /// <summary>The most recent leader.</summary>
     public LastLeader? LastLeader => field ??= Read<LastLeader>();
 
     /// <summary>The leader's latest heartbeat.</summary>
@@ -34,7 +34,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     /// <summary>The synchronous policies in force.</summary>
     public SynchronousPolicyRecord? Synchronous => field ??= Read<SynchronousPolicyRecord>();
 
-    /// <summary>Which database system the cluster is.</summary>
+    /// <summary>The cluster's identity.</summary>
     public ClusterRecord? Cluster => field ??= _view.Identity ?? Read<ClusterRecord>();
 
     /// <summary>The policy in force. Null if the last leader's version does not maintain it: each node then follows its file.</summary>
@@ -52,7 +52,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     /// <summary>The primary's published address.</summary>
     public StoreEntry? Published => this[keys.Primary];
 
-    /// <summary>Who holds the cluster's lock.</summary>
+    /// <summary>The holder of the cluster lock.</summary>
     public StoreLockState? Lock => snapshot.Lock;
 
     /// <summary>True while the agents must not manage their servers.</summary>
@@ -75,11 +75,10 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         }
     }
 
-    /// <summary>Reads it.</summary>
     public static Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) =>
         ReadAsync(store, config, [], cancellationToken);
 
-    /// <summary>Reads it, and some keys more.</summary>
+    /// <summary>Reads the state together with additional keys.</summary>
     public static async Task<ClusterState> ReadAsync(
         IClusterStore store, ClusterConfig config, IReadOnlyList<string> more, CancellationToken cancellationToken)
     {

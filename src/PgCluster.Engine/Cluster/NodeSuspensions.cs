@@ -4,8 +4,8 @@ using System.Text.Json;
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>
-/// The nodes that are out of service, as they stand in the store. One that was asked for a time is under a lease that nobody renews: it
-/// ends by the store's own clock, also when everybody has forgotten it; see also <see cref="SuspensionEnd"/>.
+/// The records of nodes that are out of service. A timed suspension has a lease that is never renewed, so etcd expires it automatically.
+/// See also <see cref="SuspensionEnd"/>.
 /// </summary>
 internal static class NodeSuspensions
 {
@@ -29,7 +29,7 @@ internal static class NodeSuspensions
         Since = DateTimeOffset.UnixEpoch,
     };
 
-    /// <summary>Takes a node out of service, or changes how long and why.</summary>
+    /// <summary>Takes a node out of service, or changes the duration and reason.</summary>
     public static async Task PutAsync(IClusterStore store, NodeSuspension suspension, TimeSpan? length, CancellationToken cancellationToken)
     {
         var key = StoreKeys.SuspendedNodes + suspension.Name;
@@ -70,8 +70,8 @@ internal static class NodeSuspensions
     public static Task<bool> DeleteAsync(IClusterStore store, string node, CancellationToken cancellationToken) =>
         store.DeleteAsync(StoreKeys.SuspendedNodes + node, cancellationToken);
 
-    /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
+    /// <summary>Returns a node to service. The result is the ended suspension, or null if there was none.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or an etcd error.</exception>
     public static async Task<NodeSuspension?> ResumeAsync(
         IClusterStore store, ClusterConfig config, string node, string actor, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -101,7 +101,7 @@ internal static class NodeSuspensions
         return suspension;
     }
 
-    /// <summary>Refuses a length that would be forgotten, or end before it begins, and a wait that nobody will see the end of.</summary>
+    /// <summary>Checks that the duration and the timeouts are within their limits.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     public static void Verify(NodeSuspensionRequest request)
     {

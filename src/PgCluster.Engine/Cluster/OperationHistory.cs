@@ -2,16 +2,12 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>
-/// Reports as they stand in the history: JSON under a key that sorts by time. Whoever adds one takes away the oldest beyond
-/// <see cref="Most"/>.
-/// </summary>
+/// <summary>Stores reports as JSON under keys that sort by time. Each addition deletes the oldest beyond <see cref="Most"/>.</summary>
 internal static class OperationHistory
 {
     /// <summary>How many reports are kept.</summary>
     public const int Most = 1000;
 
-    /// <summary>Adds a report to the history of the cluster.</summary>
     public static async Task AddAsync(IClusterStore store, OperationReport report, CancellationToken cancellationToken)
     {
         var signed = report with { Certificate = report.Certificate ?? store.Author };
@@ -19,10 +15,8 @@ internal static class OperationHistory
         await TrimAsync(store, cancellationToken);
     }
 
-    /// <summary>
-    /// Adds what every agent finds out by itself, unless one of them has: the first one's words stand. False when it was not this one.
-    /// </summary>
-    /// <param name="about">What tells it from others of its kind: a term and a cause.</param>
+    /// <summary>Adds an event that every agent detects independently. Returns false if another agent has already added it.</summary>
+    /// <param name="about">Identifies the event within its kind: a term and a cause.</param>
     public static async Task<bool> AddOnceAsync(
         IClusterStore store, OperationReport report, string about, CancellationToken cancellationToken)
     {
@@ -44,7 +38,7 @@ internal static class OperationHistory
         return commit.Succeeded;
     }
 
-    /// <summary>Takes away the oldest reports beyond <see cref="Most"/>, a few at a time: an old history is long.</summary>
+    /// <summary>Deletes the oldest reports beyond <see cref="Most"/>, a limited number per call, because there may be many.</summary>
     public static async Task TrimAsync(IClusterStore store, CancellationToken cancellationToken)
     {
         try
@@ -56,13 +50,11 @@ internal static class OperationHistory
         }
         catch (PgClusterException)
         {
-            // Whoever adds the next one does it.
+            // The next addition tries again.
         }
     }
 
-    /// <summary>
-    /// Adds a report as far as the store can be reached: the operation is over, and a store that is gone must not turn it into a failure.
-    /// </summary>
+    /// <summary>Adds a report if etcd is reachable. An etcd outage must not fail an operation that has finished.</summary>
     public static async Task TryAddAsync(IClusterStore store, OperationReport report, TimeSpan timeout, TimeProvider time)
     {
         using var budget = new CancellationTokenSource(timeout, time);
@@ -72,7 +64,7 @@ internal static class OperationHistory
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            // The report is with the caller.
+            // The caller still has the report.
         }
     }
 

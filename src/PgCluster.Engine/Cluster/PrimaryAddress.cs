@@ -4,14 +4,13 @@ using System.Globalization;
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>
-/// The primary's address as it is published: the host alone when the port is PostgreSQL's own, 5432, so that readers which know
-/// of no ports can use it; else host:port. An IPv6 address with a port stands in brackets.
+/// The primary's published address, host:port. Port 5432 is omitted, for readers that expect only a host. An IPv6 address with a port is
+/// enclosed in brackets.
 /// </summary>
 /// <param name="Host">Host name or address, without brackets.</param>
-/// <param name="Port">TCP port.</param>
 internal sealed record PrimaryAddress(string Host, int Port)
 {
-    /// <summary>The port that is not written.</summary>
+    /// <summary>The port that the published form omits.</summary>
     public const int DefaultPort = 5432;
 
     /// <summary>Reads the published form; false when it is anything else, the empty text included.</summary>
@@ -80,7 +79,7 @@ internal sealed record PrimaryAddress(string Host, int Port)
         ? string.Create(CultureInfo.InvariantCulture, $"[{Host}]:{Port}")
         : string.Create(CultureInfo.InvariantCulture, $"{Host}:{Port}");
 
-    // Names, IPv4, IPv6 and its zone; nothing that means something in a config file or a URI.
+    // Allows names, IPv4, and IPv6 with a zone, but no character that is special in a configuration file or a URI.
     private static bool IsHostCharacter(char character) =>
         char.IsAsciiLetterOrDigit(character) || character is '.' or '-' or '_' or ':' or '%';
 }

@@ -8,10 +8,9 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="DecidedAt">When, by that leader's clock.</param>
 internal sealed record RoleRecord(string Primary, IReadOnlyDictionary<string, MemberRole> Roles, DateTimeOffset DecidedAt) : IKeyedRecord
 {
-    /// <summary>The role of a node.</summary>
     public MemberRole Of(string node) => Roles.GetValueOrDefault(node);
 
-    /// <summary>True when it says the same of the same members, under the same primary.</summary>
+    /// <summary>True when the record has this primary and exactly these roles.</summary>
     public bool Says(string primary, IReadOnlyDictionary<string, MemberRole> roles) =>
         Primary == primary && Roles.Count == roles.Count && roles.All(r => Roles.TryGetValue(r.Key, out var own) && own == r.Value);
 

@@ -1,13 +1,13 @@
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>One key as its record; see <see cref="ClusterState"/>, which reads keys that must fit together.</summary>
+/// <summary>Reads single records. <see cref="ClusterState"/> reads keys that must be consistent with each other.</summary>
 internal static class StoreReads
 {
-    /// <summary>Who leads.</summary>
+    /// <summary>The current leader.</summary>
     public static async Task<LeaderRecord?> GetLeaderAsync(this IClusterStore store, CancellationToken cancellationToken) =>
         EngineJson.ReadOrRefuse(await store.GetAsync(StoreKeys.Leader, cancellationToken), EngineJson.Default.LeaderRecord);
 
-    /// <summary>Who led last.</summary>
+    /// <summary>The most recent leader.</summary>
     public static async Task<LastLeader?> GetLastLeaderAsync(this IClusterStore store, CancellationToken cancellationToken) =>
         EngineJson.ReadOrRefuse(await store.GetAsync(StoreKeys.LastLeader, cancellationToken), EngineJson.Default.LastLeader);
 

@@ -4,22 +4,22 @@ using System.Text.Json;
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>
-/// Suspends the automatic failover of a cluster and resumes it. What says so in the store is under a lease that nobody renews: it ends by
-/// the store's own clock, also when everybody has forgotten it; see also <see cref="SuspensionEnd"/>.
+/// Suspends and resumes automatic failover. The record has a lease that is never renewed, so etcd expires it automatically. See also
+/// <see cref="SuspensionEnd"/>.
 /// </summary>
 internal static class Suspension
 {
     /// <summary>Longest suspension accepted.</summary>
     public static readonly TimeSpan Longest = TimeSpan.FromDays(7);
 
-    /// <summary>The suspension that holds now; null when none does.</summary>
+    /// <summary>The current suspension; null when there is none.</summary>
     public static async Task<ClusterSuspension?> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
         FromJson((await store.GetAsync(StoreKeys.Suspended, cancellationToken))?.Value);
 
-    /// <summary>Refuses to change or end what somebody else has asked for: they may be at work, and rely on it.</summary>
-    /// <param name="standing">The suspension that holds; null when none does.</param>
-    /// <param name="actor">user@host of who asks.</param>
-    /// <param name="force">True to do it all the same.</param>
+    /// <summary>Refuses to change or end another operator's suspension, because that operator may still rely on it.</summary>
+    /// <param name="standing">The current suspension; null when there is none.</param>
+    /// <param name="actor">The caller, as user@host.</param>
+    /// <param name="force">True to override another operator's suspension.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>.</exception>
     public static void RefuseOthers(ClusterSuspension? standing, string actor, bool force)
     {
@@ -32,13 +32,12 @@ internal static class Suspension
         }
     }
 
-    /// <summary>Suspends, or changes how long and why.</summary>
-    /// <param name="owner">user@host of who asks.</param>
-    /// <param name="length">For how long.</param>
-    /// <param name="force">Whether it may take the place of somebody else's.</param>
-    /// <param name="time">The clock of what people are shown.</param>
+    /// <summary>Begins a suspension, or changes its duration and reason.</summary>
+    /// <param name="owner">The caller, as user@host.</param>
+    /// <param name="force">True to override another operator's suspension.</param>
+    /// <param name="time">The clock for the displayed times.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: somebody else has suspended the cluster.
+    /// <see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/> if another operator has suspended the cluster.
     /// </exception>
     public static async Task<ClusterSuspension> BeginAsync(
         IClusterStore store, ClusterConfig config, string owner, string why, TimeSpan length, bool force, TimeProvider time,
@@ -80,8 +79,8 @@ internal static class Suspension
         return suspension;
     }
 
-    /// <summary>Resumes; the suspension that ended by this, null when there was none.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it is somebody else's, and this is not forced.</exception>
+    /// <summary>Ends the suspension and returns it; null when there was none.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/> for another operator's suspension, unless forced.</exception>
     public static async Task<ClusterSuspension?> EndAsync(
         IClusterStore store, ClusterConfig config, string actor, bool force, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -122,30 +121,30 @@ internal static class Suspension
     private static string ToJson(ClusterSuspension suspension) =>
         JsonSerializer.Serialize(suspension, EngineJson.Default.ClusterSuspension);
 
-    /// <summary>Reads what stands in the store; null when it is not that.</summary>
+    /// <summary>Parses the output of ToJson; null for any other text.</summary>
     internal static ClusterSuspension? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.ClusterSuspension);
 }
 
 /// <summary>
-/// Ends what was asked for until a time. As a rule etcd does, by the lease it stands under. But etcd gives every lease its whole length
-/// again when its own leader changes, and would go on for hours after the time that people are shown.
+/// Deletes overdue suspensions. Normally their lease expires in time. However, etcd restarts every lease when its own leader changes, so a
+/// suspension could last hours beyond its displayed end.
 /// </summary>
 internal static class SuspensionEnd
 {
-    /// <summary>How far the clocks of an agent and of whoever asked may be apart before an agent ends something too early.</summary>
+    /// <summary>The tolerated clock skew between an agent and the client that requested the suspension.</summary>
     public static readonly TimeSpan ClockMargin = TimeSpan.FromMinutes(1);
 
-    /// <summary>True when it is over by this clock, however far that may be off.</summary>
-    /// <param name="until">Until when, by the clock of whoever asked; null when only a person ends it.</param>
-    /// <param name="now">The moment, by an agent's clock.</param>
+    /// <summary>True when the end has passed, allowing for clock skew.</summary>
+    /// <param name="until">The end, by the requesting client's clock; null for an unlimited suspension.</param>
+    /// <param name="now">The time by the agent's clock.</param>
     public static bool IsOver(DateTimeOffset? until, DateTimeOffset now) => until + ClockMargin <= now;
 
-    /// <summary>Deletes what is over, for every agent and client; true when it did.</summary>
+    /// <summary>Deletes the record if it is overdue; true if it was deleted.</summary>
     internal static async Task<bool> TryAsync(
         IClusterStore store, StoreEntry entry, DateTimeOffset? until, TimeProvider time, CancellationToken cancellationToken) =>
         IsOver(until, time.GetUtcNow())
 
-        // As it was read: somebody may have asked for longer since.
+        // An operator may have extended the suspension since it was read.
         && (await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(entry.Key, entry.ModRevision)], [new StoreOperation.Delete(entry.Key)],
             cancellationToken)).Succeeded;

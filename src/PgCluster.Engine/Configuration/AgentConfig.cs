@@ -1,25 +1,24 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>How an agent watches its server and speaks of it.</summary>
+/// <summary>How an agent monitors its server and reports its state.</summary>
 internal sealed record AgentConfig
 {
-    /// <summary>Time between two looks at the server.</summary>
+    /// <summary>The interval between probes of the server.</summary>
     public TimeSpan ProbeInterval { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long the state it published outlives it.</summary>
+    /// <summary>How long the published state outlives the agent.</summary>
     public TimeSpan StateTtl { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>True when an agent that is asked to stop gives its node's role, the primary's too, to another node first.</summary>
+    /// <summary>True when an agent drains its node, even the primary, before it stops.</summary>
     public bool HandoverOnStop { get; init; }
 
     /// <summary>
-    /// Directory in which a daemon of this machine, agent, proxy or observer, gives its sockets and what it knows to the one that is
-    /// started to follow it; on a file system that a restart of the machine empties. Empty for none: a daemon that is started beside the
-    /// running one finds its address in use.
+    /// The directory through which a daemon passes its sockets and state to its successor. A reboot must empty its file system. Empty
+    /// disables the handoff, so that a second daemon finds its address in use.
     /// </summary>
     public string HandoffDirectory { get; init; } = "";
 
-    /// <summary>How long the streams that are open when a daemon is followed by another go on in the old process.</summary>
+    /// <summary>How long open streams continue in the old process after a handoff.</summary>
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Time before a failed write of the primary's key is tried again.</summary>

@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>What a binding works with and collects. Problems are collected, not thrown: all of a file are reported at once.</summary>
+/// <summary>The inputs and results of binding. Problems are collected, so that all are reported at once.</summary>
 sealed class BindContext(ConfigSources sources)
 {
     readonly List<(ConfigOrigin Origin, string Line)> _problems = [];
@@ -12,10 +12,10 @@ sealed class BindContext(ConfigSources sources)
 
     public ConfigOrigin InFile(SourcePosition position) => new(ConfigSource.File, Sources.FileName, position);
 
-    /// <summary>The start of the file, for what is missing altogether; nowhere when there is no file.</summary>
+    /// <summary>The origin to report for a missing table: the start of the file, or the default origin without a file.</summary>
     public ConfigOrigin StartOfFile => Sources.File is null ? ConfigOrigin.Default : InFile(new(1, 1));
 
-    /// <summary>True when the option has no usable value, so that nothing can be concluded from the one the record holds.</summary>
+    /// <summary>True when the option is invalid or missing, so that its value in the record is meaningless.</summary>
     public bool IsRefused(string path) => _refused.Contains(path);
 
     public void Refuse(string path, ConfigOrigin origin, string message)

@@ -1,23 +1,22 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>
-/// Everything a file, the environment and flags say about one cluster. The initial values are the product's defaults; what each option is
-/// called in a file, and what it may be, is in <see cref="ConfigSchema"/>. Two configurations are equal when every option is.
+/// A cluster's configuration from the file, the environment and flags. The initial values are the defaults. <see cref="ConfigSchema"/>
+/// defines the names and valid values of the options. Configurations compare by value.
 /// </summary>
 internal sealed record ClusterConfig
 {
     public required string Name { get; init; }
 
-    /// <summary>What holds the cluster together.</summary>
+    /// <summary>The software that starts and promotes the servers.</summary>
     public ClusterManager Manager { get; init; } = ClusterManager.Native;
 
-    /// <summary>How to reach etcd, and what the keys are called.</summary>
     public EtcdConfig Etcd { get; init; } = new();
 
-    /// <summary>The identity of this process towards agents, and theirs towards it.</summary>
+    /// <summary>The certificates for mutual TLS with the agents.</summary>
     public TlsConfig Tls { get; init; } = new();
 
-    /// <summary>What all PostgreSQL servers of the cluster have in common.</summary>
+    /// <summary>The settings shared by all PostgreSQL servers.</summary>
     public PostgresConfig Postgres { get; init; } = new();
 
     /// <summary>The PostgreSQL servers, in the order of the file.</summary>
@@ -29,37 +28,28 @@ internal sealed record ClusterConfig
     /// <summary>The hosts that only vote.</summary>
     public ConfigList<WitnessConfig> Witnesses { get; init; } = [];
 
-    /// <summary>Who is told what happens.</summary>
+    /// <summary>The receivers of notifications.</summary>
     public ConfigList<NotificationConfig> Notifications { get; init; } = [];
 
-    /// <summary>How an agent watches its server.</summary>
     public AgentConfig Agent { get; init; } = new();
 
-    /// <summary>How a proxy tracks the primary.</summary>
     public ProxyConfig Proxy { get; init; } = new();
 
-    /// <summary>The leader's lease.</summary>
     public LeaderConfig Leader { get; init; } = new();
 
-    /// <summary>How a node comes back.</summary>
     public RejoinConfig Rejoin { get; init; } = new();
 
-    /// <summary>The budgets and limits of a failover.</summary>
     public FailoverConfig Failover { get; init; } = new();
 
-    /// <summary>How the observers look at the nodes and agree on who is well.</summary>
     public HealthConfig Health { get; init; } = new();
 
     /// <summary>The synchronous policy that the leader maintains.</summary>
     public SynchronousConfig Synchronous { get; init; } = new();
 
-    /// <summary>How many nodes are to have which role.</summary>
     public RolesConfig Roles { get; init; } = new();
 
-    /// <summary>The backup repository and the schedule.</summary>
     public BackupConfig Backup { get; init; } = new();
 
-    /// <summary>How Pacemaker is asked, where it is the manager.</summary>
     public PacemakerConfig Pacemaker { get; init; } = new();
 
     /// <summary>Access to the REST API of Patroni.</summary>
@@ -72,12 +62,11 @@ internal sealed record ClusterConfig
     internal IEnumerable<string> PoolerHosts =>
         Poolers.Select(pooler => Nodes.FirstOrDefault(node => node.Name == pooler.Node)?.Host ?? pooler.Host).Distinct();
 
-    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, with the names that there are.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, with the valid names.</exception>
     public NodeConfig Node(string name) => Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
         Reason.NodeNotFound, $"no node is named {name}; the nodes are {string.Join(", ", Nodes.Select(n => n.Name))}") { Target = name };
 
-    /// <summary>The name of the node that somebody means: PG01 is pg01. What was typed where there is no such node.</summary>
-    /// <param name="typed">The name as it was typed.</param>
+    /// <summary>Resolves a node name without regard to case. An unknown name is returned unchanged.</summary>
     public string NodeNamed(string typed) =>
         Nodes.Any(n => n.Name == typed)
             ? typed

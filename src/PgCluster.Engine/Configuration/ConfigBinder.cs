@@ -1,14 +1,11 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>Makes a configuration out of what a file, the environment and flags say.</summary>
+/// <summary>Builds a configuration from a file, the environment and flags.</summary>
 internal static class ConfigBinder
 {
-    /// <summary>Binds, completes and checks.</summary>
-    /// <param name="sources">Where values come from.</param>
-    /// <returns>The configuration as it is in effect.</returns>
+    /// <summary>Binds the options, fills in dependent defaults, and validates the result.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidConfiguration"/>: every problem there is, one a line, each beginning with file:line:column, the variable or
-    /// the flag.
+    /// <see cref="Reason.InvalidConfiguration"/> with one line per problem, which begins with file:line:column, the variable or the flag.
     /// </exception>
     public static LoadedConfig Bind(ConfigSources sources)
     {
@@ -85,7 +82,7 @@ internal static class ConfigBinder
         var known = ConfigSchema.Options.Select(option => option.EnvironmentVariable).OfType<string>().ToHashSet(StringComparer.Ordinal);
         foreach (var variable in context.Sources.Environment.Keys.Where(name => !known.Contains(name)).Order(StringComparer.Ordinal))
         {
-            // Other PGCLUSTER_ variables may be somebody else's; one that names a section is a misspelt option.
+            // Other PGCLUSTER_ variables may have other uses, but one that names a section is a misspelled option.
             var section = ConfigSchema.Sections.FirstOrDefault(section =>
                 variable.StartsWith($"{ConfigOption.EnvironmentPrefix}{section.Name.ToUpperInvariant()}_", StringComparison.Ordinal));
             if (section is not null)
@@ -113,31 +110,29 @@ internal static class ConfigBinder
             : $"unknown {what}; " + (Suggestion.For(name, known) is { } near ? $"did you mean {near}?" : "expected the name of an option");
 }
 
-/// <summary>What a configuration is bound from. Flags go before the environment, that before the file, that before the defaults.</summary>
+/// <summary>The sources of a configuration. The order of precedence is flags, environment, file, defaults.</summary>
 internal sealed record ConfigSources
 {
-    /// <summary>The file's contents, ours or in the words of pgsql-cluster-manager; null when there is no file.</summary>
+    /// <summary>The file's contents, in PgCluster's or pgsql-cluster-manager's format; null when there is no file.</summary>
     public ConfigValue.Table? File { get; init; }
 
-    /// <summary>What errors and comments call the file.</summary>
+    /// <summary>The file name shown in errors and comments.</summary>
     public string FileName { get; init; } = "";
 
-    /// <summary>What relative paths in the file are relative to; null leaves them as they are.</summary>
+    /// <summary>The base for relative paths in the file; null leaves them relative.</summary>
     public string? FileDirectory { get; init; }
 
-    /// <summary>What relative paths in the environment and in flags are relative to; null leaves them as they are.</summary>
+    /// <summary>The base for relative paths in the environment and in flags; null leaves them relative.</summary>
     public string? WorkingDirectory { get; init; }
 
-    /// <summary>Environment variables; those without our prefix are not looked at, and an empty one counts as not set.</summary>
+    /// <summary>Environment variables. Those that are empty or lack the prefix PGCLUSTER_ are ignored.</summary>
     public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>();
 
     /// <summary>Flags by the path of their option, for example failover.pause_timeout.</summary>
     public IReadOnlyDictionary<string, string> Flags { get; init; } = new Dictionary<string, string>();
 }
 
-/// <summary>A configuration as it is in effect, and where it came from.</summary>
-/// <param name="Config">The values.</param>
-/// <param name="Origins">Where each came from.</param>
+/// <summary>The effective configuration, and the origin of each value.</summary>
 /// <param name="File">The file it was read from; null when none.</param>
 internal sealed record LoadedConfig(ClusterConfig Config, ConfigOrigins Origins, string? File)
 {

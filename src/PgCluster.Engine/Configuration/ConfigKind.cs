@@ -1,27 +1,26 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>A value that was read, or what was expected instead.</summary>
-/// <param name="Value">The value, when nothing else was expected.</param>
-/// <param name="Expected">What was expected; null when the value is good.</param>
-/// <param name="Found">What to call the bad value where it must not be repeated.</param>
+/// <summary>The result of parsing a value.</summary>
+/// <param name="Value">The value, if it is valid.</param>
+/// <param name="Expected">A description of the valid values; null when the value is valid.</param>
+/// <param name="Found">A description of an invalid value that the error must not quote.</param>
 readonly record struct Reading<T>(T Value, string? Expected = null, string? Found = null);
 
 /// <summary>A kind of option: how its values are read from a file, from one text (environment and flags), and written again.</summary>
-/// <typeparam name="T">The values.</typeparam>
 abstract class ConfigKind<T>(string unit, string expected)
 {
-    /// <summary>What the value is, in a word or two.</summary>
+    /// <summary>A short name for the type of value, such as duration, bytes or path.</summary>
     public string Unit { get; } = unit;
 
-    /// <summary>What is accepted, as a sentence goes on after "expected".</summary>
+    /// <summary>The valid values, as a phrase that follows "expected".</summary>
     public string Expected { get; } = expected;
 
     /// <param name="value">The value of the file.</param>
-    /// <param name="directory">What a relative path is relative to; null leaves it as it is.</param>
+    /// <param name="directory">The base for a relative path; null leaves it relative.</param>
     public abstract Reading<T> Read(ConfigValue value, string? directory);
 
     /// <param name="text">The whole variable or flag.</param>
-    /// <param name="directory">What a relative path is relative to; null leaves it as it is.</param>
+    /// <param name="directory">The base for a relative path; null leaves it relative.</param>
     public abstract Reading<T> Parse(string text, string? directory);
 
     /// <summary>The value as TOML.</summary>
@@ -78,7 +77,6 @@ sealed class OptionalKind<T>(ConfigKind<T> kind) : ConfigKind<T?>(kind.Unit, $"{
     Reading<T?> Convert(Reading<T> reading) => reading.Expected is null ? new(reading.Value) : Refused;
 }
 
-/// <summary>true or false.</summary>
 sealed class BooleanKind() : ConfigKind<bool>("boolean", "true or false")
 {
     public override Reading<bool> Read(ConfigValue value, string? directory) =>

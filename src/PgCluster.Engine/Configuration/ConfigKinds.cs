@@ -3,10 +3,9 @@ using System.Xml.XPath;
 
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>The kinds of options there are.</summary>
 static class ConfigKinds
 {
-    /// <summary>Nothing here waits longer: more is a slip of the unit, and timers end at 49 days.</summary>
+    /// <summary>A longer duration probably has the wrong unit, and timers support at most 49 days.</summary>
     static readonly TimeSpan LongestDuration = TimeSpan.FromHours(24);
 
     /// <summary>A name that goes into etcd keys, application_name and metrics.</summary>
@@ -151,7 +150,7 @@ static class ConfigKinds
 
     static string FullPath(string path, string? directory)
     {
-        // A path from the root is a path of the node, also on a workstation that would put a drive before it.
+        // A path that begins with / refers to the node, so a Windows workstation must not add a drive letter.
         return path.Length == 0 || directory is null || path.StartsWith('/') || Path.IsPathRooted(path)
             ? path
             : Path.GetFullPath(Path.Combine(directory, path));

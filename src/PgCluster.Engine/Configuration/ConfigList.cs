@@ -3,8 +3,7 @@ using System.Runtime.CompilerServices;
 
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>A list that does not change and is equal to another with equal items: what records need to compare by value.</summary>
-/// <typeparam name="T">What it holds.</typeparam>
+/// <summary>An immutable list with value equality, for use in records.</summary>
 [CollectionBuilder(typeof(ConfigList), nameof(ConfigList.Create))]
 internal sealed class ConfigList<T> : IReadOnlyList<T>, IEquatable<ConfigList<T>>
 {
@@ -38,10 +37,8 @@ internal sealed class ConfigList<T> : IReadOnlyList<T>, IEquatable<ConfigList<T>
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 }
 
-/// <summary>Makes lists, also from collection expressions.</summary>
+/// <summary>The builder for collection expressions.</summary>
 internal static class ConfigList
 {
-    /// <summary>A list with these items.</summary>
-    /// <param name="items">Copied.</param>
     public static ConfigList<T> Create<T>(ReadOnlySpan<T> items) => new(items);
 }

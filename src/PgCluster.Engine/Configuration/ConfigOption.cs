@@ -1,9 +1,8 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>One option of the configuration: what it is called everywhere, what it may be, and what it is for.</summary>
+/// <summary>A configuration option with its names, valid values and description.</summary>
 internal abstract class ConfigOption
 {
-    /// <summary>What all environment variables of options begin with.</summary>
     public const string EnvironmentPrefix = "PGCLUSTER_";
 
     private protected ConfigOption(string section, bool inArray, string name, string help)
@@ -17,10 +16,10 @@ internal abstract class ConfigOption
         Flag = inArray ? null : "--" + Path.Replace('.', '-').Replace('_', '-');
     }
 
-    /// <summary>The table it stands in.</summary>
+    /// <summary>The table that contains it.</summary>
     public string Section { get; }
 
-    /// <summary>True when the table is one of an array: then only the file can set it.</summary>
+    /// <summary>True in an array of tables, where only the file can set it.</summary>
     public bool IsInArray { get; }
 
     /// <summary>Its key in the table.</summary>
@@ -38,10 +37,10 @@ internal abstract class ConfigOption
     /// <summary>The description, in whole sentences.</summary>
     public string Help { get; }
 
-    /// <summary>What the value is, in a word or two: duration, bytes, path.</summary>
+    /// <summary>A short name for the type of value, such as duration, bytes or path.</summary>
     public abstract string Unit { get; }
 
-    /// <summary>What is accepted.</summary>
+    /// <summary>The valid values, as a phrase that follows "expected".</summary>
     public abstract string Expected { get; }
 
     /// <summary>The default as TOML, or in words when it depends on another option; null when a value is required.</summary>
@@ -52,13 +51,11 @@ internal abstract class ConfigOption
 /// <typeparam name="TSection">The record the table is bound to.</typeparam>
 abstract class ConfigOption<TSection>(string section, bool inArray, string name, string help) : ConfigOption(section, inArray, name, help)
 {
-    /// <summary>
-    /// Gives the record the value with the highest precedence. What cannot be used goes to the context, and the record stays as it is.
-    /// </summary>
+    /// <summary>Sets the value with the highest precedence. An invalid value is reported to the context, and is not applied.</summary>
     /// <param name="record">The record so far.</param>
     /// <param name="entry">The key of the file; null when it is not there.</param>
     /// <param name="path">The path, with the index of the table in its array.</param>
-    /// <param name="table">Where the table is, for a required option that nobody gave.</param>
+    /// <param name="table">The table's location, at which a missing required option is reported.</param>
     /// <param name="context">The other sources, and where results go.</param>
     public abstract TSection Bind(TSection record, ConfigEntry? entry, string path, ConfigOrigin table, BindContext context);
 
@@ -66,7 +63,7 @@ abstract class ConfigOption<TSection>(string section, bool inArray, string name,
     public abstract string Write(TSection record);
 }
 
-/// <summary>What stands in for an option that nobody set.</summary>
+/// <summary>The default of an option.</summary>
 /// <param name="Text">The default as TOML or in words; null when there is none.</param>
 sealed record Fallback(string? Text)
 {
@@ -77,7 +74,6 @@ sealed record Fallback(string? Text)
     public static Fallback From(string text) => new(text);
 }
 
-/// <summary>An option and how it is bound.</summary>
 sealed class ConfigOption<TSection, TValue>(
     string section,
     bool inArray,
@@ -101,8 +97,7 @@ sealed class ConfigOption<TSection, TValue>(
         var bound = record;
         var found = false;
 
-        // Every source is looked at, also one that another goes before: a broken value is an error when it is written, not when the flag
-        // that hid it is taken away.
+        // Overridden sources are validated too. Otherwise an invalid value would go unnoticed until the overriding flag is removed.
         if (entry is not null)
         {
             Take(kind.Read(entry.Value, context.Sources.FileDirectory), context.InFile(entry.Value.Position), () => Describe(entry.Value));

@@ -2,29 +2,25 @@ using System.Globalization;
 
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>Where a value came from; a later one goes before an earlier one.</summary>
+/// <summary>The source of a value, in ascending order of precedence.</summary>
 internal enum ConfigSource
 {
-    /// <summary>Nobody set it.</summary>
+    /// <summary>The option is not set.</summary>
     Default = 0,
 
-    /// <summary>The configuration file.</summary>
     File,
 
-    /// <summary>An environment variable.</summary>
     Environment,
 
     /// <summary>A flag of the command line, or a parameter of a cmdlet.</summary>
     Flag,
 }
 
-/// <summary>Where a value came from, and what that place is called.</summary>
-/// <param name="Source">The kind of place.</param>
+/// <summary>The source and location of a value.</summary>
 /// <param name="Name">The file, variable or flag; empty for a default.</param>
 /// <param name="Position">The place in the file.</param>
 internal sealed record ConfigOrigin(ConfigSource Source, string Name, SourcePosition Position)
 {
-    /// <summary>Of a value nobody set.</summary>
     public static ConfigOrigin Default { get; } = new(ConfigSource.Default, "", default);
 
     /// <summary>file:line:column, the variable, the flag, or the word default.</summary>

@@ -2,16 +2,12 @@ using System.Text;
 
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>
-/// Writes a configuration as TOML that reads back as the same configuration. Secrets are named by their files and so never in it.
-/// </summary>
+/// <summary>Writes a configuration as TOML that parses to the same configuration. It names secret files, but has no secrets.</summary>
 internal static class ConfigRenderer
 {
     /// <summary>Writes every option.</summary>
-    /// <param name="comments">
-    /// True for a comment before each option: what it is for, its unit, its default and, with origins, where it came from.
-    /// </param>
-    /// <param name="origins">Where values came from; null when nobody knows.</param>
+    /// <param name="comments">True to precede each option with its description, unit, default and, if known, origin.</param>
+    /// <param name="origins">The origins of the values; null when unknown.</param>
     /// <returns>TOML with LF line ends.</returns>
     public static string Render(ClusterConfig config, bool comments, ConfigOrigins? origins = null) =>
         Render(config, comments, origins, ConfigSchema.IsOriginal);
@@ -61,7 +57,7 @@ internal static class ConfigRenderer
         return $"{option.Help} ({option.Unit}; {known}{(origin is null ? "" : $"; from {origin}")})";
     }
 
-    // A file's name may hold anything, a line end included: it must not end the comment.
+    // A file name may contain a newline, which must not end the comment.
     static void AppendComment(StringBuilder toml, string text) =>
         toml.Append("# ").Append([.. text.Select(c => char.IsControl(c) ? '?' : c)]).Append('\n');
 }

@@ -3,7 +3,7 @@ using System.Net;
 
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>What has to hold between options, time budgets apart (<see cref="TimeoutRules"/>).</summary>
+/// <summary>The constraints between options, except for timeouts (<see cref="TimeoutRules"/>).</summary>
 internal static class ConfigRules
 {
     /// <summary>The rules this configuration breaks; empty when all hold.</summary>
@@ -34,7 +34,7 @@ internal static class ConfigRules
         ];
     }
 
-    /// <summary>Those of them that keep one node from being taken for another.</summary>
+    /// <summary>The rules that require unique node names, slots and addresses.</summary>
     internal static IEnumerable<ConfigViolation> NodesApart(ClusterConfig config) =>
     [
         .. Unique("nodes", config.Nodes.Select(node => node.Name)),
@@ -130,7 +130,7 @@ internal static class ConfigRules
 
     static IEnumerable<ConfigViolation> OneAddressEach(ClusterConfig config, string option, Func<NodeConfig, HostPort> addressOf)
     {
-        // What answers there would count for both.
+        // One process at a shared address would count as two nodes.
         var firsts = new Dictionary<HostPort, int>();
         foreach (var (index, address) in config.Nodes.Select(addressOf).Index())
         {
@@ -145,7 +145,7 @@ internal static class ConfigRules
         }
     }
 
-    /// <summary>The same for every way to write one host: PG01 and pg01, ::1 and 0:0::1.</summary>
+    /// <summary>Normalizes a host, so that PG01 equals pg01, and ::1 equals 0:0::1.</summary>
     static string Machine(string host) => IPAddress.TryParse(host, out var address) ? address.ToString() : host.ToUpperInvariant();
 
     static IEnumerable<ConfigViolation> PgcmAddresses(ClusterConfig config)
@@ -244,7 +244,7 @@ internal static class ConfigRules
     }
 }
 
-/// <summary>Options that are each well formed and do not go together.</summary>
+/// <summary>Options that are valid individually, but conflict.</summary>
 /// <param name="Paths">The options concerned, for example failover.pause_timeout or nodes[1].name.</param>
 /// <param name="Message">Every option with its value, and what was expected.</param>
 internal sealed record ConfigViolation(IReadOnlyList<string> Paths, string Message);

@@ -13,20 +13,20 @@ abstract class ConfigSection(string name, string help)
 
     public abstract IReadOnlyList<ConfigOption> Options { get; }
 
-    /// <summary>Binds what the file, the environment and flags say of it.</summary>
+    /// <summary>Binds the section's options from the file, the environment and flags.</summary>
     public abstract ClusterConfig Bind(ClusterConfig config, ConfigEntry? entry, BindContext context);
 
     /// <summary>Each table as it is in effect: its path, and its options with their values as TOML.</summary>
     public abstract IEnumerable<(string Path, IEnumerable<(ConfigOption Option, string Value)> Values)> Write(ClusterConfig config);
 
-    /// <summary>What a file has to say instead of something else under this name.</summary>
+    /// <summary>The section's TOML header.</summary>
     public string Header => IsArray ? $"[[{Name}]]" : $"[{Name}]";
 }
 
 /// <summary>A section whose tables are bound to one kind of record.</summary>
 /// <param name="name">The name of the table.</param>
-/// <param name="help">What it is for: one sentence.</param>
-/// <param name="defaults">The record without a file: the truth about defaults.</param>
+/// <param name="help">A description in one sentence.</param>
+/// <param name="defaults">The record whose values are the defaults.</param>
 abstract class ConfigSection<T>(string name, string help, T defaults) : ConfigSection(name, help), IEnumerable<ConfigOption<T>>
 {
     readonly List<ConfigOption<T>> _options = [];
@@ -37,11 +37,11 @@ abstract class ConfigSection<T>(string name, string help, T defaults) : ConfigSe
 
     /// <summary>Declares an option.</summary>
     /// <param name="name">Its key.</param>
-    /// <param name="kind">What it may be.</param>
+    /// <param name="kind">Its type and valid values.</param>
     /// <param name="get">Reads it from the record.</param>
-    /// <param name="with">Gives a record with another value of it.</param>
-    /// <param name="help">What it is for: one sentence.</param>
-    /// <param name="fallback">What stands in for it when nobody set it; null for the record's initial value.</param>
+    /// <param name="with">Copies a record with a new value.</param>
+    /// <param name="help">A description in one sentence.</param>
+    /// <param name="fallback">Its default; null for the record's initial value.</param>
     public void Add<TValue>(
         string name, ConfigKind<TValue> kind, Func<T, TValue> get, Func<T, TValue, T> with, string help, Fallback? fallback = null) =>
         _options.Add(new ConfigOption<T, TValue>(
@@ -81,7 +81,7 @@ abstract class ConfigSection<T>(string name, string help, T defaults) : ConfigSe
     }
 }
 
-/// <summary>A table that stands in the file at most once.</summary>
+/// <summary>A table that appears in the file at most once.</summary>
 sealed class TableSection<T>(string name, string help, Func<ClusterConfig, T> get, Func<ClusterConfig, T, ClusterConfig> with)
     : ConfigSection<T>(name, help, get(ConfigSchema.Defaults))
 {

@@ -5,11 +5,10 @@ namespace PgCluster.Engine.Configuration;
 /// <param name="Column">From 1, in characters.</param>
 internal readonly record struct SourcePosition(int Line, int Column);
 
-/// <summary>A value of a configuration file with the place it was written at: TOML's types.</summary>
+/// <summary>A TOML value with its position in the file.</summary>
 /// <param name="Position">Where the value begins.</param>
 internal abstract record ConfigValue(SourcePosition Position)
 {
-    /// <summary>A string.</summary>
     public sealed record Text(string Value, SourcePosition Position) : ConfigValue(Position);
 
     /// <summary>A 64-bit signed integer.</summary>
@@ -18,7 +17,6 @@ internal abstract record ConfigValue(SourcePosition Position)
     /// <summary>An IEEE 754 double, infinities and NaN included.</summary>
     public sealed record Number(double Value, SourcePosition Position) : ConfigValue(Position);
 
-    /// <summary>true or false.</summary>
     public sealed record Boolean(bool Value, SourcePosition Position) : ConfigValue(Position);
 
     /// <summary>A moment with its offset from UTC.</summary>
@@ -27,10 +25,8 @@ internal abstract record ConfigValue(SourcePosition Position)
     /// <summary>A date and time of day without offset.</summary>
     public sealed record LocalDateTime(DateTime Value, SourcePosition Position) : ConfigValue(Position);
 
-    /// <summary>A date.</summary>
     public sealed record LocalDate(DateOnly Value, SourcePosition Position) : ConfigValue(Position);
 
-    /// <summary>A time of day.</summary>
     public sealed record LocalTime(TimeOnly Value, SourcePosition Position) : ConfigValue(Position);
 
     /// <summary>An array, also of tables.</summary>
@@ -43,5 +39,4 @@ internal abstract record ConfigValue(SourcePosition Position)
 /// <summary>A key of a table with its value.</summary>
 /// <param name="Key">The key, unquoted.</param>
 /// <param name="KeyPosition">Where the key begins.</param>
-/// <param name="Value">The value.</param>
 internal sealed record ConfigEntry(string Key, SourcePosition KeyPosition, ConfigValue Value);

@@ -7,7 +7,7 @@ internal sealed record EtcdConfig
     public ConfigList<string> Endpoints { get; init; } = ["http://127.0.0.1:2379"];
 
     /// <summary>
-    /// Prefix of every key, without a slash at the end; empty for none. What is loaded without one gets <see cref="DefaultNamespace"/>.
+    /// The prefix of every key, without a trailing slash; empty for none. Loading defaults it to <see cref="DefaultNamespace"/>.
     /// </summary>
     public string Namespace { get; init; } = "";
 
@@ -26,13 +26,13 @@ internal sealed record EtcdConfig
     /// <summary>PEM file with the key of <see cref="CertFile"/>.</summary>
     public string KeyFile { get; init; } = "";
 
-    /// <summary>Budget of one request.</summary>
+    /// <summary>Timeout of one request.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Budget of one connection attempt.</summary>
+    /// <summary>Timeout of one connection attempt.</summary>
     public TimeSpan DialTimeout { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Silence after which a connection is probed.</summary>
+    /// <summary>The idle time after which a connection is probed.</summary>
     public TimeSpan KeepAliveTime { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>How long the answer to a probe may take before the connection is given up.</summary>

@@ -1,21 +1,21 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>The budgets and limits of a failover. How the budgets nest is in <see cref="TimeoutRules"/>.</summary>
+/// <summary>The timeouts and limits of a failover. <see cref="TimeoutRules"/> has the constraints between them.</summary>
 internal sealed record FailoverConfig
 {
-    /// <summary>What the agents do when the primary is gone.</summary>
+    /// <summary>The agents' response to the loss of the primary.</summary>
     public FailoverMode Mode { get; init; } = FailoverMode.Automatic;
 
-    /// <summary>What is done when the primary's PostgreSQL dies and its agent lives.</summary>
+    /// <summary>The response to a crash of the primary while its agent is running.</summary>
     public CrashPolicy PrimaryCrash { get; init; } = CrashPolicy.Automatic;
 
     /// <summary>How long a primary may be in crash recovery before a standby replaces it, if one can.</summary>
     public TimeSpan RestartTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Budget of asking one agent for its state.</summary>
+    /// <summary>Timeout of a status request to one agent.</summary>
     public TimeSpan HealthCheckTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Budget of taking, and of giving back, the cluster's lock.</summary>
+    /// <summary>Timeout for acquiring or releasing the cluster lock.</summary>
     public TimeSpan LockTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How long the lock outlives a holder that died.</summary>
@@ -30,19 +30,19 @@ internal sealed record FailoverConfig
     /// <summary>How long a planned pause waits for the sessions that block it, while other clients are served.</summary>
     public TimeSpan BlockerTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>When a pooler resumes by itself, counted from the receipt of the pause.</summary>
+    /// <summary>The time after which a pooler resumes automatically, counted from the receipt of the pause.</summary>
     public TimeSpan PauseExpiry { get; init; } = TimeSpan.FromSeconds(25);
 
-    /// <summary>Budget of leading all poolers to a new primary, and of resuming them after a restart.</summary>
+    /// <summary>Timeout for pointing all poolers to a new primary, and for resuming them after a restart.</summary>
     public TimeSpan ResumeTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Budget from the stop of the old primary until the new one is published.</summary>
+    /// <summary>Timeout from the stop of the old primary until the new one is published.</summary>
     public TimeSpan MigrateTimeout { get; init; } = TimeSpan.FromSeconds(15);
 
     /// <summary>Timeout of each undo step.</summary>
     public TimeSpan UndoTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Budget of the other nodes to replicate from the new primary.</summary>
+    /// <summary>Timeout for the other nodes to replicate from the new primary.</summary>
     public TimeSpan FollowTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Bytes of WAL a target may lag behind before a planned failover refuses.</summary>
@@ -63,28 +63,28 @@ internal sealed record FailoverConfig
     public int MaxArchiveBacklog { get; init; } = 16;
 }
 
-/// <summary>What the agents do when the primary is gone.</summary>
+/// <summary>The agents' response to the loss of the primary.</summary>
 internal enum FailoverMode
 {
-    /// <summary>They replace it.</summary>
+    /// <summary>The agents promote a standby.</summary>
     Automatic = 0,
 
-    /// <summary>They decide as they would, write that to the history, and leave it to a person.</summary>
+    /// <summary>The agents only record their decision in the history. An operator must fail over.</summary>
     Advice,
 
-    /// <summary>They leave it to a person.</summary>
+    /// <summary>An operator must fail over.</summary>
     Manual,
 }
 
-/// <summary>What is done when the primary's PostgreSQL dies and its agent lives.</summary>
+/// <summary>The response to a crash of the primary while its agent is running.</summary>
 internal enum CrashPolicy
 {
-    /// <summary>Hand over when a synchronous standby has every acknowledged commit, else restart in place.</summary>
+    /// <summary>Fail over if a synchronous standby has every acknowledged commit. Otherwise restart in place.</summary>
     Automatic = 0,
 
-    /// <summary>Hand over.</summary>
+    /// <summary>Fail over.</summary>
     Failover,
 
-    /// <summary>Restart in place; hand over when that does not succeed in time.</summary>
+    /// <summary>Restart in place, and fail over if that does not succeed in time.</summary>
     Restart,
 }

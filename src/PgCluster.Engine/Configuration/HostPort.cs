@@ -27,12 +27,11 @@ internal sealed record HostPort(string Host, int Port)
             return IsIPv6(inner) ? new(inner, port) : null;
         }
 
-        // Without brackets nobody can tell where an IPv6 address ends and the port begins.
+        // An IPv6 address with a port is ambiguous without brackets.
         return host.Contains(':', StringComparison.Ordinal) || !IsHost(host) ? null : new(host, port);
     }
 
     /// <summary>True for a host name, an IPv4 address, or an IPv6 address without brackets.</summary>
-    /// <param name="text">The text to look at.</param>
     public static bool IsHost(string text)
     {
         if (text.Contains(':', StringComparison.Ordinal))
@@ -40,14 +39,13 @@ internal sealed record HostPort(string Host, int Port)
             return IsIPv6(text);
         }
 
-        // All digits and dots is meant as an address: 10.0.0.256 is a slip, not a name.
+        // A text of digits and dots must be an address: 10.0.0.256 is a typo, not a host name.
         return text.All(c => char.IsAsciiDigit(c) || c == '.')
             ? text.Count(c => c == '.') == 3 && IPAddress.TryParse(text, out _)
             : text.Length <= 253 && text.Split('.').All(IsLabel);
     }
 
     /// <summary>True for a TCP port a server can listen on.</summary>
-    /// <param name="port">The number to look at.</param>
     public static bool IsPort(long port) => port is >= 1 and <= 65535;
 
     /// <summary>True for a host that only this machine can reach.</summary>

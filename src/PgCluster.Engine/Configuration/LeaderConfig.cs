@@ -3,12 +3,10 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>The leader's lease: how soon the loss of a node is noticed.</summary>
 internal sealed record LeaderConfig
 {
-    /// <summary>Length of the lease: how long after a leader's host is gone somebody else may take over.</summary>
+    /// <summary>The length of the lease, after which another node may replace a lost leader.</summary>
     public TimeSpan Ttl { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>
-    /// True when a leader that has lost etcd goes on for as long as every other node's agent vouches that it knows no other leader.
-    /// </summary>
+    /// <summary>True when a leader continues without etcd as long as every other agent confirms that it knows no other leader.</summary>
     public bool Failsafe { get; init; }
 
     /// <summary>
@@ -32,6 +30,6 @@ internal enum WatchdogMode
     /// <summary>The device is used where it can be.</summary>
     Automatic,
 
-    /// <summary>A node whose device cannot be used does not lead.</summary>
+    /// <summary>A node whose device is unusable cannot become the leader.</summary>
     Required,
 }

@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>What is true of a cluster under one manager and not under another. Code asks for one of these, never for the manager.</summary>
+/// <summary>A property that depends on the cluster manager. Code tests a capability, never the manager itself.</summary>
 internal enum ManagerCapability
 {
     /// <summary>

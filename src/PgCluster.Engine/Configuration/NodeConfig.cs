@@ -3,10 +3,10 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>One PostgreSQL server and its agent.</summary>
 internal sealed record NodeConfig
 {
-    /// <summary>Port of the agents' API where nobody says otherwise.</summary>
+    /// <summary>The default port of the agent API.</summary>
     public const int UsualAgentPort = 8432;
 
-    /// <summary>Port of the agents' HTTP endpoints where nobody says otherwise.</summary>
+    /// <summary>The default port of the agents' HTTP endpoints.</summary>
     public const int UsualHttpPort = 8433;
 
     /// <summary>The node's name; also the application_name its standby streams under.</summary>
@@ -25,14 +25,12 @@ internal sealed record NodeConfig
     public required HostPort Http { get; init; }
 
     /// <summary>
-    /// Where the gRPC service of pgsql-cluster-manager is reached, in plain text and without asking who calls: its own agent serves it
-    /// there until ours takes its place, which then does. Null for nowhere.
+    /// The address of pgsql-cluster-manager's gRPC service, which has no TLS or authentication; null for none. PgCluster's agent serves it
+    /// after replacing that product's agent.
     /// </summary>
     public HostPort? Pgcm { get; init; }
 
-    /// <summary>
-    /// PostgreSQL's data directory on the node; empty where no agent runs by this configuration, or where Pacemaker knows it.
-    /// </summary>
+    /// <summary>PostgreSQL's data directory; empty if no agent uses this configuration, or if Pacemaker supplies it.</summary>
     public string DataDirectory { get; init; } = "";
 
     /// <summary>The server's postgresql.conf; empty when the agent is to find it.</summary>

@@ -3,7 +3,7 @@ using static PgCluster.Engine.Configuration.ConfigKinds;
 
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>How a receiver is told.</summary>
+/// <summary>The delivery method of a notification.</summary>
 internal enum NotificationType
 {
     /// <summary>The event as JSON, posted to a URL.</summary>
@@ -28,7 +28,6 @@ internal sealed record NotificationConfig
     /// <summary>Its name, the same on every host.</summary>
     public required string Name { get; init; }
 
-    /// <summary>How it is told.</summary>
     public NotificationType Type { get; init; }
 
     /// <summary>The kinds of events it gets.</summary>
@@ -38,7 +37,7 @@ internal sealed record NotificationConfig
     /// <summary>The nodes whose events it gets; empty for all.</summary>
     public ConfigList<string> Nodes { get; init; } = [];
 
-    /// <summary>True when it gets bad news only.</summary>
+    /// <summary>True to send only events that report a problem.</summary>
     public bool OnlyProblems { get; init; }
 
     /// <summary>How long one attempt may take.</summary>

@@ -1,18 +1,18 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>How an agent asks Pacemaker, where that is the cluster's manager.</summary>
+/// <summary>How an agent queries Pacemaker, if that is the cluster manager.</summary>
 internal sealed record PacemakerConfig
 {
-    /// <summary>The primitive or the clone that is PostgreSQL; empty where Pacemaker runs only one.</summary>
+    /// <summary>The PostgreSQL primitive or clone resource; empty if Pacemaker runs only one.</summary>
     public string Resource { get; init; } = "";
 
-    /// <summary>Time between two looks at the cluster information base, beside those that a change brings about.</summary>
+    /// <summary>The interval between reads of the CIB, in addition to those that a change triggers.</summary>
     public TimeSpan PollInterval { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>Budget of one look.</summary>
+    /// <summary>Timeout of one query.</summary>
     public TimeSpan QueryTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Budget of one order to Pacemaker, not of what becomes of it.</summary>
+    /// <summary>Timeout of one Pacemaker command, excluding the transition that it triggers.</summary>
     public TimeSpan CommandTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>XPath of the node that is the primary; empty for the status that the resource agent gives it.</summary>
@@ -22,8 +22,8 @@ internal sealed record PacemakerConfig
     public string SynchronousXpath { get; init; } = "";
 
     /// <summary>
-    /// True when an agent may remove the lock file of a server that was the primary, and have Pacemaker start it, once it is proven that
-    /// the primary has all it has.
+    /// True when an agent may remove a former primary's lock file and have Pacemaker start it, once the current primary is proven to have
+    /// all of its WAL.
     /// </summary>
     public bool ClearLockFile { get; init; } = true;
 }

@@ -3,10 +3,9 @@ using System.Net;
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>
-/// A configuration file of pgsql-cluster-manager read as one of ours. Its keys stand at the root and have dashes. Tables of ours in the
-/// same file go before them and say what it has no word for (<c>[tls]</c>), so that one file serves both products while a cluster is moved
-/// node by node. Two values are not taken over: an XPath that selects the status LATEST, which a dead primary keeps, and a password, which
-/// belongs into a file of its own.
+/// Translates a configuration file of pgsql-cluster-manager, whose keys are top-level and contain dashes. PgCluster tables in the same file
+/// take precedence and add options such as <c>[tls]</c>, so one file serves both products during a rolling migration. Two values are not
+/// translated: an XPath that selects the status LATEST, which a dead primary keeps, and a password, which belongs in a separate file.
 /// </summary>
 static class PgcmFile
 {
@@ -17,18 +16,18 @@ static class PgcmFile
     const string Password = "pgbouncer-password";
     const string Port = "pgbouncer-port";
 
-    /// <summary>In its older samples; it does not read it any more, and neither do we.</summary>
+    /// <summary>Appears in older samples of pgsql-cluster-manager. Both products ignore it.</summary>
     const string LogLevel = "log-level";
 
     /// <summary>The name of a cluster that neither names itself nor has a namespace.</summary>
     const string UnnamedCluster = "postgres";
 
-    /// <summary>Of what nobody wrote.</summary>
+    /// <summary>The position reported for values that are not in the file.</summary>
     static readonly SourcePosition Start = new(1, 1);
 
     static readonly string[] DefaultEndpoints = ["pg01:8080", "pg02:8080", "pg03:8080"];
 
-    /// <summary>Keys that mean what an option of ours means.</summary>
+    /// <summary>Keys that have an equivalent PgCluster option.</summary>
     static readonly Dictionary<string, string> Counterparts = new(StringComparer.Ordinal)
     {
         ["etcd-endpoints"] = "etcd.endpoints",
@@ -54,7 +53,7 @@ static class PgcmFile
         ["pgbouncer-timeout"] = "proxy.pooler_timeout",
     };
 
-    /// <summary>Names by which it really reads some of its keys: what stands there is in force, whatever the documented one says.</summary>
+    /// <summary>The key names that pgsql-cluster-manager actually reads. They override the documented names.</summary>
     static readonly Dictionary<string, string> ReadAs = new(StringComparer.Ordinal)
     {
         ["etcd-dial-keep-alive-time"] = "etcd-keep-alive-time",
@@ -62,7 +61,7 @@ static class PgcmFile
         ["pgbouncer-retry-timeout"] = "pgbouncer-retry-interval",
     };
 
-    /// <summary>Keys of the one PgBouncer that it has on each node, with their defaults where ours is another.</summary>
+    /// <summary>The keys for the PgBouncer on each node, with the defaults that differ from PgCluster's.</summary>
     static readonly (string Key, string Option, string? Default)[] PoolerKeys =
     [
         ("pgbouncer-user", "user", null),
@@ -72,14 +71,13 @@ static class PgcmFile
         ("pgbouncer-config-template-file", "template_file", null),
     ];
 
-    /// <summary>Every key there is.</summary>
     internal static IReadOnlyList<string> Keys { get; } =
         [.. Counterparts.Keys, .. PoolerKeys.Select(k => k.Key), Endpoints, BindAddress, Password, Port, .. ReadAs.Keys];
 
-    /// <summary>Whether a file speaks that language.</summary>
+    /// <summary>Whether a file contains any key of pgsql-cluster-manager.</summary>
     public static bool IsOne(ConfigValue.Table file) => file.Entries.Any(entry => Keys.Contains(entry.Key));
 
-    /// <summary>The same in our tables, each value where it was written. What cannot be taken over is a problem of the context.</summary>
+    /// <summary>Returns the equivalent PgCluster tables, with the original positions. Errors are reported to the context.</summary>
     public static ConfigValue.Table Translate(ConfigValue.Table file, BindContext context)
     {
         var keys = file.Entries.Where(entry => Keys.Contains(entry.Key)).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
@@ -145,7 +143,7 @@ static class PgcmFile
         };
     }
 
-    /// <summary>One for each endpoint: pgsql-cluster-manager names nodes by where their agents are.</summary>
+    /// <summary>One node per endpoint, because pgsql-cluster-manager identifies nodes by their agents' addresses.</summary>
     static ConfigEntry Nodes(Dictionary<string, ConfigEntry> keys, BindContext context)
     {
         var written = keys.GetValueOrDefault(Endpoints);
@@ -205,7 +203,7 @@ static class PgcmFile
         return new ConfigEntry("nodes", position, new ConfigValue.List(nodes, position));
     }
 
-    /// <summary>One beside each node.</summary>
+    /// <summary>One pooler per node.</summary>
     static ConfigEntry Poolers(Dictionary<string, ConfigEntry> keys, ConfigEntry nodes, BindContext context)
     {
         if (keys.TryGetValue(Password, out var password) && password.Value is not ConfigValue.Text { Value: "" })
@@ -231,7 +229,7 @@ static class PgcmFile
 
         if (keys.TryGetValue(Port, out var port))
         {
-            // A string there.
+            // pgsql-cluster-manager has the port as a string.
             common.Add(port with
             {
                 Key = "port",

@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>One PgBouncer and the process that keeps its pauses.</summary>
+/// <summary>One PgBouncer and its controller.</summary>
 internal sealed record PoolerConfig
 {
     public required string Name { get; init; }
@@ -11,10 +11,10 @@ internal sealed record PoolerConfig
     /// <summary>TCP port its clients use.</summary>
     public int Port { get; init; } = 6432;
 
-    /// <summary>Name of the PostgreSQL node it stands beside; empty on an application host.</summary>
+    /// <summary>The node on the same host; empty on an application host.</summary>
     public string Node { get; init; } = "";
 
-    /// <summary>Where the process listens that keeps its pauses. What is loaded without one gets the agent of <see cref="Node"/>.</summary>
+    /// <summary>The address of its controller. Loading defaults it to the agent of <see cref="Node"/>.</summary>
     public required HostPort Keeper { get; init; }
 
     /// <summary>Where its proxy serves /metrics; null for nowhere.</summary>
@@ -26,7 +26,7 @@ internal sealed record PoolerConfig
     /// <summary>File with the password of <see cref="User"/>; empty for none.</summary>
     public string PasswordFile { get; init; } = "";
 
-    /// <summary>PEM file with the CA of its certificate, for a console over TCP; empty to take whoever answers.</summary>
+    /// <summary>PEM file with the CA of its certificate, for a console over TCP; empty to skip verification.</summary>
     public string CaFile { get; init; } = "";
 
     /// <summary>Database name of the admin console.</summary>
@@ -45,15 +45,15 @@ internal sealed record PoolerConfig
 /// <summary>How a proxy tracks the primary.</summary>
 internal sealed record ProxyConfig
 {
-    /// <summary>Time between two reads of the primary's key, beside the watch.</summary>
+    /// <summary>The interval between reads of the primary's key, in addition to the watch.</summary>
     public TimeSpan PollInterval { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Budget of one such read.</summary>
+    /// <summary>Timeout of one such read.</summary>
     public TimeSpan GetTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Time before a failed re-pointing is tried again, unless a newer primary comes first.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Budget of one re-pointing of PgBouncer.</summary>
+    /// <summary>Timeout of one attempt to repoint PgBouncer.</summary>
     public TimeSpan PoolerTimeout { get; init; } = TimeSpan.FromSeconds(5);
 }

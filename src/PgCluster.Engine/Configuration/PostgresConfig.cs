@@ -3,10 +3,10 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>How another node's server may ask for a password.</summary>
 internal enum ServerAuthentication
 {
-    /// <summary>Not in clear text, unless its certificate has proven who it is.</summary>
+    /// <summary>Not in clear text, unless its certificate has been verified.</summary>
     Hashed,
 
-    /// <summary>By SCRAM, which proves that it knows the password too. One that asks for none is refused.</summary>
+    /// <summary>By SCRAM, which proves that the server knows the password. A server that requests no password is refused.</summary>
     Scram,
 
     /// <summary>In any way: for ldap and pam without certificates.</summary>
@@ -16,7 +16,7 @@ internal enum ServerAuthentication
 /// <summary>What all PostgreSQL servers of the cluster have in common.</summary>
 internal sealed record PostgresConfig
 {
-    /// <summary>Directory of pg_ctl and its siblings; empty to look for it.</summary>
+    /// <summary>The directory of pg_ctl and the other server programs; empty to search for it.</summary>
     public string BinDirectory { get; init; } = "";
 
     /// <summary>Role the agent connects as; may promote, checkpoint and terminate.</summary>
@@ -41,8 +41,7 @@ internal sealed record PostgresConfig
     public string ReplicationUser { get; init; } = "postgres";
 
     /// <summary>
-    /// Budget of one connection attempt, and of one look at a server: an agent says that its server is silent while its caller still
-    /// listens.
+    /// Timeout of one connection attempt or probe. It lets an agent report an unresponsive server before the agent's caller times out.
     /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(1.5);
 }

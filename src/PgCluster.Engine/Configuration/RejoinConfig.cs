@@ -1,15 +1,15 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>What an agent may do by itself to bring its node back as a standby.</summary>
+/// <summary>The methods that an agent may use automatically to rejoin its node as a standby.</summary>
 internal sealed record RejoinConfig
 {
-    /// <summary>True when WAL that only this node has may be taken back (pg_rewind).</summary>
+    /// <summary>True when pg_rewind may discard WAL that only this node has.</summary>
     public bool Rewind { get; init; } = true;
 
-    /// <summary>True when a new base backup may replace the data directory, where nothing less helps.</summary>
+    /// <summary>True when a base backup may replace the data directory as a last resort.</summary>
     public bool BaseBackup { get; init; } = true;
 
-    /// <summary>True when what is discarded is kept beside the data directory.</summary>
+    /// <summary>True to keep the discarded data beside the data directory.</summary>
     public bool KeepCopy { get; init; }
 
     /// <summary>Bytes of disk space for the WAL that rewinds and base backups discard.</summary>
@@ -24,8 +24,7 @@ internal sealed record RejoinConfig
     public bool Slots { get; init; } = true;
 
     /// <summary>
-    /// True when logical slots go along with a failover, from PostgreSQL 17 on: they are marked for it, and standbys copy them. Needs
-    /// <see cref="Slots"/>.
+    /// True to enable failover for logical slots, so that standbys synchronize them. Needs PostgreSQL 17 and <see cref="Slots"/>.
     /// </summary>
     public bool LogicalSlots { get; init; } = true;
 

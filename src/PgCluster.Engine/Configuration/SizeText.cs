@@ -3,8 +3,8 @@ using System.Globalization;
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>
-/// Sizes in bytes: a number, or a number with B, KiB, MiB, GiB or TiB. MB is refused: PostgreSQL means 1048576 by it and everybody else
-/// 1000000.
+/// Sizes in bytes: a number with an optional B, KiB, MiB, GiB or TiB. MB is refused, because it means 1048576 in PostgreSQL and 1000000
+/// elsewhere.
 /// </summary>
 internal static class SizeText
 {
@@ -21,7 +21,7 @@ internal static class SizeText
             : null;
     }
 
-    /// <summary>Writes a size in the largest unit that says it exactly.</summary>
+    /// <summary>Formats a size in the largest unit that represents it exactly.</summary>
     /// <param name="bytes">Zero or more.</param>
     public static string Format(long bytes)
     {

@@ -3,7 +3,7 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>Names of the physical replication slots that keep WAL for the cluster's nodes.</summary>
 internal static class SlotName
 {
-    /// <summary>What the name of every slot of ours begins with.</summary>
+    /// <summary>The prefix of every slot that PgCluster names.</summary>
     public const string Prefix = "pgcluster_";
 
     /// <summary>
@@ -11,7 +11,7 @@ internal static class SlotName
     /// </summary>
     public const string Anchor = Prefix + "_anchor";
 
-    // NAMEDATALEN less the final zero; a longer name would be cut off by the server and then be found nowhere.
+    // NAMEDATALEN - 1. The server would truncate a longer name, so lookups would fail.
     private const int MaxLength = 63;
 
     /// <summary>The longest name of a node that has a slot.</summary>

@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>Finds what somebody most likely meant to write.</summary>
+/// <summary>Suggests corrections for misspelled names.</summary>
 static class Suggestion
 {
     /// <summary>The nearest of these names; null when none is near.</summary>
@@ -16,7 +16,7 @@ static class Suggestion
             .FirstOrDefault();
     }
 
-    /// <summary>The option of another table that is called so; null when there is none.</summary>
+    /// <summary>An option with this name in any table; null when there is none.</summary>
     public static ConfigOption? Option(string key) => ConfigSchema.Options.FirstOrDefault(option => Plain(option.Name) == Plain(key));
 
     static string Plain(string name) => name.Replace('-', '_').ToUpperInvariant();

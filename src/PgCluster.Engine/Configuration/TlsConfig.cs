@@ -15,8 +15,7 @@ internal sealed record TlsConfig
     public string KeyFile { get; init; } = "";
 
     /// <summary>
-    /// Who besides the cluster's hosts may change it: names in certificates. While it is empty every certificate of the CA may do
-    /// everything.
+    /// The certificate names that may change the cluster, besides its hosts. If empty, every certificate of the CA has all privileges.
     /// </summary>
     public ConfigList<string> Operators { get; init; } = [];
 
@@ -26,6 +25,6 @@ internal sealed record TlsConfig
     /// <summary>False gives the host of every pooler the privileges of a node.</summary>
     public bool LimitProxies { get; init; }
 
-    /// <summary>True when the three files are given: then listeners and calls use mutual TLS, and nothing goes without.</summary>
+    /// <summary>True when the files are set. Listeners and calls then require mutual TLS.</summary>
     public bool Enabled => CaFile.Length > 0;
 }

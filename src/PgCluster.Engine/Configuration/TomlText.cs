@@ -7,7 +7,6 @@ namespace PgCluster.Engine.Configuration;
 internal static class TomlText
 {
     /// <summary>A basic string: in double quotes, on one line, control characters escaped.</summary>
-    /// <param name="text">Any text.</param>
     public static string Quote(string text)
     {
         var quoted = new StringBuilder(text.Length + 2).Append('"');

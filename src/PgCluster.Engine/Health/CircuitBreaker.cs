@@ -1,8 +1,8 @@
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Counts errors for each node and kind within a sliding window. A node with as many as the threshold is avoided until they have left the
-/// window. Keeps at most that many moments a node and kind. Safe for any number of threads.
+/// Counts errors per node and kind in a sliding window. A node is avoided while a count is at the threshold. At most that many timestamps
+/// are kept per node and kind. Thread-safe.
 /// </summary>
 internal sealed class CircuitBreaker
 {
@@ -13,9 +13,8 @@ internal sealed class CircuitBreaker
     private readonly Lock _sync = new();
     private readonly Dictionary<(string Node, NodeErrorKind Kind), Queue<long>> _errors = [];
 
-    /// <summary>Makes a breaker that has seen nothing.</summary>
     /// <param name="window">How long an error counts.</param>
-    /// <param name="threshold">How many open it.</param>
+    /// <param name="threshold">The number of errors that opens the breaker.</param>
     /// <param name="stopped">Once cancelled, errors are ignored and no node is avoided any more.</param>
     public CircuitBreaker(TimeSpan window, int threshold, TimeProvider time, CancellationToken stopped = default)
     {
@@ -27,7 +26,6 @@ internal sealed class CircuitBreaker
         _stopped = stopped;
     }
 
-    /// <summary>An error happened now.</summary>
     public void Record(string node, NodeErrorKind kind)
     {
         if (_stopped.IsCancellationRequested)
@@ -43,7 +41,7 @@ internal sealed class CircuitBreaker
                 _errors.Add(key, moments = new Queue<long>(_threshold));
             }
 
-            // Only the newest matter: when they are all within the window it is open, whatever came before them.
+            // Only the newest errors matter. If they are all within the window, the breaker is open.
             if (moments.Count == _threshold)
             {
                 moments.Dequeue();
@@ -80,16 +78,15 @@ internal sealed class CircuitBreaker
     /// <summary>True when errors of that kind have reached the threshold.</summary>
     public bool IsOpen(string node, NodeErrorKind kind) => Count(node, kind) >= _threshold;
 
-    /// <summary>True when errors of any kind have.</summary>
+    /// <summary>True when errors of either kind have reached the threshold.</summary>
     public bool IsOpen(string node) => IsOpen(node, NodeErrorKind.Read) || IsOpen(node, NodeErrorKind.Write);
 }
 
 /// <summary>What failed on a node.</summary>
 internal enum NodeErrorKind
 {
-    /// <summary>A read, or a look at it.</summary>
+    /// <summary>A read or a probe.</summary>
     Read = 0,
 
-    /// <summary>A write.</summary>
     Write,
 }

@@ -1,10 +1,10 @@
 namespace PgCluster.Engine.Health;
 
-/// <summary>Says, once for each cause, that servers cannot be asked from here: then a split brain would go unseen.</summary>
+/// <summary>Warns, once per cause, that this host cannot query the servers, and so could miss a split brain.</summary>
 /// <param name="nodes">How many servers there are.</param>
 internal sealed class DirectSqlNotice(int nodes)
 {
-    /// <summary>Looks in a row at a server before it counts that it refuses, or does not answer.</summary>
+    /// <summary>The number of consecutive refused or unanswered probes before a warning.</summary>
     public const int Patience = 3;
 
     private readonly Dictionary<string, (ServerAnswer Answer, int Looks)> _inRow = new(StringComparer.Ordinal);
@@ -12,7 +12,7 @@ internal sealed class DirectSqlNotice(int nodes)
     private bool _saidSilent;
     private bool _saidRefused;
 
-    /// <summary>Takes in a look; what to tell people, null when nothing.</summary>
+    /// <summary>Processes a probe, and returns a warning or null.</summary>
     public string? Take(ServerProbeResult look)
     {
         if (look.Answer is ServerAnswer.Standby or ServerAnswer.Writes)

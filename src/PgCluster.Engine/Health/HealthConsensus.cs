@@ -3,22 +3,19 @@ using System.Globalization;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Turns what the observers wrote into a verdict on each node. An observer has a vote when it has reported within health.observer_timeout;
-/// a healthy vote is a success within health.failover_timeout; a node is healthy with as many of these as the rule asks of all voters, also
-/// of those that do not know the node.
+/// Derives each node's health from the observers' reports. An observer has a vote if it has reported within health.observer_timeout. A
+/// healthy vote is a successful probe within health.failover_timeout. The quorum is computed from all observers with a vote, including
+/// those that do not know the node.
 /// </summary>
 internal static class HealthConsensus
 {
     /// <summary>How many healthy votes a node needs.</summary>
-    /// <param name="rule">The rule.</param>
-    /// <param name="voters">How many have a vote; with none, one is needed that nobody can give.</param>
+    /// <param name="voters">The number of observers with a vote. For 0 the result is 1, so no node is healthy.</param>
     public static int Needed(QuorumRule rule, int voters) =>
         rule == QuorumRule.HalfOrMore ? Math.Max(1, (voters + 1) / 2) : (voters / 2) + 1;
 
-    /// <summary>Judges.</summary>
     /// <param name="observers">The last report of each observer.</param>
-    /// <param name="nodes">The nodes to judge even when nobody has a word on them.</param>
-    /// <param name="config">The rule and the times.</param>
+    /// <param name="nodes">The nodes to judge even if no observer reports on them.</param>
     public static ConsensusView Judge(IReadOnlyList<ObserverView> observers, IEnumerable<string> nodes, HealthConfig config)
     {
         var voters = observers.Where(o => o.AttemptAge < config.ObserverTimeout).OrderBy(o => o.Observer, StringComparer.Ordinal).ToArray();
@@ -33,8 +30,8 @@ internal static class HealthConsensus
             var votes = voters.Select(o => Vote(o, node, config)).ToArray();
             var healthy = votes.Count(v => v.Healthy);
 
-            // Silence is no vote against a node: whoever has just lost and found the store again would call everybody dead.
-            // The votes of one observer expire at different times, so it can still be present when this vote has expired.
+            // An expired vote does not count against a node, or a reader that has just reconnected to etcd would find all nodes unhealthy.
+            // An observer's votes expire at different times, so it can still be present when this vote has expired.
             var current = votes.Count(v => v.Fresh || (v.AttemptAgeSeconds is null && present.Contains(v.Observer)));
             var state = healthy >= needed ? HealthState.Healthy : current >= needed ? HealthState.Unhealthy : HealthState.Unknown;
             return new HealthVerdict(node, state, healthy, needed, votes);
@@ -69,32 +66,30 @@ internal static class HealthConsensus
 }
 
 /// <summary>What the observers agree on at one moment.</summary>
-/// <param name="Voters">Names of the observers that have looked within health.observer_timeout.</param>
-/// <param name="Present">Those of them that have looked within health.failover_timeout.</param>
+/// <param name="Voters">The observers that have probed within health.observer_timeout.</param>
+/// <param name="Present">Those that have probed within health.failover_timeout.</param>
 /// <param name="Needed">How many healthy votes make a node healthy.</param>
 /// <param name="Verdicts">One for each node asked for or voted on, by name.</param>
 internal sealed record ConsensusView(
     IReadOnlyList<string> Voters, IReadOnlyList<string> Present, int Needed, IReadOnlyList<HealthVerdict> Verdicts)
 {
-    /// <summary>True when enough voters speak at present to say anything.</summary>
+    /// <summary>True when enough observers are present for a verdict.</summary>
     public bool HasQuorum => Voters.Count > 0 && Present.Count >= Needed;
 
-    /// <summary>The verdict on a node; Unknown for one that nobody knows.</summary>
+    /// <summary>The verdict on a node; Unknown for a node without one.</summary>
     public HealthVerdict Of(string node) =>
         Verdicts.FirstOrDefault(v => v.Node == node) ?? new HealthVerdict(node, HealthState.Unknown, 0, Needed, []);
 }
 
 /// <summary>What the observers agree on about one node.</summary>
 /// <param name="State">
-/// Healthy with enough healthy votes; Unhealthy when enough voters speak and yet it has not; Unknown when too few speak, so that nobody may
-/// act on it.
+/// Healthy with enough healthy votes; otherwise Unhealthy with enough current votes; otherwise Unknown, which permits no action.
 /// </param>
-/// <param name="HealthyVotes">Voters that saw it well within health.failover_timeout.</param>
+/// <param name="HealthyVotes">The number of observers with a successful probe within health.failover_timeout.</param>
 /// <param name="Needed">How many of these make it healthy.</param>
-/// <param name="Votes">Each voter's word, by name.</param>
+/// <param name="Votes">Each observer's vote, ordered by name.</param>
 internal sealed record HealthVerdict(string Node, HealthState State, int HealthyVotes, int Needed, IReadOnlyList<NodeVote> Votes)
 {
-    /// <summary>True when the quorum says that it is well.</summary>
     public bool IsHealthy => State == HealthState.Healthy;
 
     /// <summary>The verdict as the history shows it.</summary>

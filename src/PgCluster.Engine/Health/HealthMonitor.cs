@@ -3,14 +3,11 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// One observer: looks at all nodes at once, keeps its own view of each, and writes what it saw as one key under its lease; again on the
-/// last beat within health.interval. Looks are most of what an idle agent costs, so every other one is left out while all is well. A store
-/// that fails is logged and outlived; the own view goes on without it.
+/// One observer. It probes all nodes concurrently, and writes its votes to one leased key on the last tick within each health.interval.
+/// Probes are the main cost of an idle agent, so every second one is skipped while all nodes are healthy. etcd errors are logged, and do
+/// not affect the local view.
 /// </summary>
-/// <param name="observer">Its name: no two observers may have the same; an agent's is that of its node.</param>
-/// <param name="store">Where it writes.</param>
-/// <param name="peers">The way to the nodes.</param>
-/// <param name="logger">Where errors of the store go.</param>
+/// <param name="observer">A unique name. An agent uses its node's name.</param>
 internal sealed class HealthMonitor(
     string observer, ClusterConfig config, IClusterStore store, IClusterPeers peers, TimeProvider time, ILogger<HealthMonitor> logger)
 {
@@ -31,10 +28,10 @@ internal sealed class HealthMonitor(
     /// <summary>This observer's own view of a node.</summary>
     public HealthState LocalState(string node) => _nodes.GetValueOrDefault(node)?.State ?? HealthState.Unknown;
 
-    /// <summary>The last look at a node; null before the first.</summary>
+    /// <summary>The last probe of the node; null before the first.</summary>
     public NodeProbe? LastProbe(string node) => _nodes.GetValueOrDefault(node)?.Last;
 
-    /// <summary>The servers as their agents described them at the last look, within health.failover_timeout.</summary>
+    /// <summary>The servers as their agents reported them in the last probe, if that is within health.failover_timeout.</summary>
     public IReadOnlyList<PostgresStatus> Servers =>
         [
             .. _nodes.Values.Select(n => n.Last)
@@ -48,13 +45,13 @@ internal sealed class HealthMonitor(
     /// <summary>True while more than half of the agents answer.</summary>
     public bool HearsMost => Servers.Count * 2 > _nodes.Count;
 
-    /// <summary>True when a look may be left out: every node is well, and what was seen of it outlasts the next two looks.</summary>
+    /// <summary>True when a probe may be skipped: all nodes are healthy, and their votes outlast the next two probes.</summary>
     private bool IsCalm => _nodes.Values.All(n => n.State == HealthState.Healthy)
         && 2 * ((2 * config.Health.Interval) + config.Health.ProbeTimeout) < config.Health.FailoverTimeout;
 
-    /// <summary>Works until one of the tokens ends it.</summary>
-    /// <param name="stop">The key goes with it.</param>
-    /// <param name="followed">The observer's next process writes the key from then on: it stays for that one.</param>
+    /// <summary>Runs until either token is cancelled.</summary>
+    /// <param name="stop">Stops the loop and deletes the key.</param>
+    /// <param name="followed">Stops the loop and leaves the key for the successor process.</param>
     public async Task RunAsync(CancellationToken stop, CancellationToken followed = default)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, followed);
@@ -101,7 +98,7 @@ internal sealed class HealthMonitor(
 
     private async Task TryWriteAsync(CancellationToken cancellationToken)
     {
-        // One budget for lease and key: a store that hangs must not keep the next look at the nodes waiting for long.
+        // The lease and the key share one timeout, so that an unresponsive etcd does not delay the next probe for long.
         using var budget = new TimeLimit(config.Etcd.Timeout, time, cancellationToken);
         try
         {
@@ -124,7 +121,7 @@ internal sealed class HealthMonitor(
     {
         var lease = await _lease.GetAsync(cancellationToken);
 
-        // The ages are taken last: whatever came before has made them older.
+        // Compute the ages last, so that they include the time spent on the lease.
         var report = new HealthReport(observer, time.GetUtcNow(), [.. _nodes.Values.Select(n => n.Vote()).OfType<HealthVote>()]);
         await store.PutAsync(StoreKeys.Health + observer, report.ToJson(), lease, cancellationToken);
     }

@@ -1,14 +1,13 @@
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// What the observers agree on, for who asks once. A report that is found may be as old as its lease, so this stays until every observer
-/// has written again, or for two rounds when one does not.
+/// Reads the observers' reports for a one-time query. A stored report may be as old as its lease, so the reader waits until every observer
+/// has written again, for at most two rounds.
 /// </summary>
-/// <param name="store">Where the observers write.</param>
 internal sealed class HealthReader(IClusterStore store, ClusterConfig config, TimeProvider time)
 {
-    /// <summary>Reads, waits, and gives every report with its age.</summary>
-    /// <exception cref="PgClusterException">The store does not answer.</exception>
+    /// <summary>Returns every report with its age.</summary>
+    /// <exception cref="PgClusterException">etcd does not respond.</exception>
     public async Task<IReadOnlyList<ObserverView>> ReadAsync(CancellationToken cancellationToken)
     {
         var ledger = new VoteLedger(time);
@@ -37,7 +36,7 @@ internal sealed class HealthReader(IClusterStore store, ClusterConfig config, Ti
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {
-                // Somebody has not written in time: its report stays, with the age its own clock gives it.
+                // An observer has not written in time. The age of its report is then based on its own clock.
             }
         }
 

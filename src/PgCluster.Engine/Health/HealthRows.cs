@@ -2,12 +2,12 @@ using System.Globalization;
 
 namespace PgCluster.Engine.Health;
 
-/// <summary>Health as people see it: rows made of what was looked at and what was voted.</summary>
+/// <summary>Builds the health rows that users see from probes and votes.</summary>
 internal static class HealthRows
 {
-    /// <summary>The three views of each node of the configuration.</summary>
-    /// <param name="probes">This caller's look at each.</param>
-    /// <param name="consensus">What the observers agree on; null when the store does not answer.</param>
+    /// <summary>The local, consensus and administrative state of each configured node.</summary>
+    /// <param name="probes">The caller's own probes.</param>
+    /// <param name="consensus">Null when etcd does not respond.</param>
     /// <param name="suspended">The nodes out of service.</param>
     public static IReadOnlyList<NodeHealth> Nodes(
         ClusterConfig config, IReadOnlyList<NodeProbe> probes, ConsensusView? consensus,
@@ -33,7 +33,7 @@ internal static class HealthRows
             };
         })];
 
-    /// <summary>Who votes, how many are needed and who is missing.</summary>
+    /// <summary>The observers that vote or are missing, and the size of the quorum.</summary>
     /// <param name="observers">The last report of each observer.</param>
     public static QuorumStatus Quorum(ClusterConfig config, IReadOnlyList<ObserverView> observers)
     {

@@ -1,16 +1,14 @@
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Whether a node counts as online, with hysteresis: the observers' verdict has to hold without a break before it changes anything, so that
-/// a slow node does not take roles along with every stumble. No verdict changes nothing, and breaks what had held.
+/// Whether a node is online, with hysteresis. A verdict must persist before it changes the state, so that brief failures do not move roles.
+/// An Unknown verdict keeps the state and resets the timer.
 /// </summary>
-/// <param name="IsOnline">What the node counts as.</param>
 /// <param name="ContrarySince">
-/// Since when the verdict has been the other one without a break, by the caller's monotonic clock; null while it is not.
+/// When the verdict began to contradict the state, by the caller's monotonic clock; null while it does not.
 /// </param>
 internal sealed record Liveness(bool IsOnline, TimeSpan? ContrarySince = null)
 {
-    /// <summary>Takes in a verdict.</summary>
     /// <param name="verdict">What the observers agree on.</param>
     /// <param name="now">The caller's monotonic clock.</param>
     /// <param name="downAfter">How long a node has to be unhealthy until it is offline.</param>

@@ -1,13 +1,13 @@
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// One observer's own view of one node. <see cref="Threshold"/> looks in a row have to find it well before it counts as healthy; a single
-/// one that does not ends that, so that nothing is routed to a node that comes and goes. Safe for any number of threads.
+/// One observer's local view of a node. The node is healthy after <see cref="Threshold"/> consecutive successful probes, and unhealthy
+/// after one failure, so that nothing is routed to a flapping node. Thread-safe.
 /// </summary>
-/// <param name="time">The clock whose timestamps the looks carry.</param>
+/// <param name="time">The clock of the probes' timestamps.</param>
 internal sealed class NodeHealthTracker(string node, TimeProvider time)
 {
-    /// <summary>Looks in a row that have to find a node well.</summary>
+    /// <summary>The number of consecutive successful probes after which a node is healthy.</summary>
     public const int Threshold = 3;
 
     private readonly Lock _sync = new();
@@ -16,7 +16,7 @@ internal sealed class NodeHealthTracker(string node, TimeProvider time)
     private int _inRow;
     private bool _failed;
 
-    /// <summary>The last look; null before the first.</summary>
+    /// <summary>The last probe of the node; null before the first.</summary>
     public NodeProbe? Last
     {
         get
@@ -28,7 +28,7 @@ internal sealed class NodeHealthTracker(string node, TimeProvider time)
         }
     }
 
-    /// <summary>Healthy, Unhealthy since a look failed, or Unknown before there were enough.</summary>
+    /// <summary>Unknown until a probe has failed, or enough have succeeded.</summary>
     public HealthState State
     {
         get
@@ -40,7 +40,6 @@ internal sealed class NodeHealthTracker(string node, TimeProvider time)
         }
     }
 
-    /// <summary>Takes in a look.</summary>
     public void Record(NodeProbe probe)
     {
         lock (_sync)
@@ -59,12 +58,12 @@ internal sealed class NodeHealthTracker(string node, TimeProvider time)
         }
     }
 
-    /// <summary>What this observer has to say of the node now; null before the first look.</summary>
+    /// <summary>This observer's current vote; null before the first probe.</summary>
     public HealthVote? Vote()
     {
         lock (_sync)
         {
-            // Ages count from the beginning of a look: what it found may have been over by its end.
+            // Ages count from the start of a probe, because its result may be outdated by its end.
             return _last is not { } last ? null : new HealthVote(
                 node,
                 time.GetElapsedTime(last.StartedAt).TotalMilliseconds,

@@ -2,15 +2,14 @@ using System.Globalization;
 
 namespace PgCluster.Engine.Health;
 
-/// <summary>Looks at nodes: asks agent and PostgreSQL of each at once, all within one budget, so that a dead host delays nobody.</summary>
-/// <param name="peers">The way to them.</param>
-/// <param name="budget">How long one look at all of them may take.</param>
+/// <summary>Probes each node's agent and PostgreSQL concurrently, under one timeout, so that a dead host delays no other probe.</summary>
+/// <param name="budget">The timeout for probing all nodes.</param>
 internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, TimeSpan budget, TimeProvider time)
 {
-    /// <summary>Looks at every node of the configuration; in its order.</summary>
+    /// <summary>Probes every configured node. The results are in configuration order.</summary>
     public Task<IReadOnlyList<NodeProbe>> ProbeAllAsync(CancellationToken cancellationToken) => ProbeAsync(config.Nodes, cancellationToken);
 
-    /// <summary>Looks at these nodes; in their order.</summary>
+    /// <summary>The results are in the order of the nodes.</summary>
     public async Task<IReadOnlyList<NodeProbe>> ProbeAsync(IEnumerable<NodeConfig> nodes, CancellationToken cancellationToken)
     {
         using var spent = new TimeLimit(budget, time, cancellationToken);
@@ -83,23 +82,21 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
     }
 }
 
-/// <summary>One look at one node.</summary>
-/// <param name="StartedAt">Timestamp of its beginning, by the clock of who looked.</param>
+/// <summary>One probe of one node.</summary>
+/// <param name="StartedAt">The timestamp of its start, by the prober's clock.</param>
 /// <param name="Latency">How long it took.</param>
 /// <param name="Report">What its agent answered; null when it did not.</param>
 /// <param name="PostgresAnswers">True when its PostgreSQL answered, asked directly.</param>
-/// <param name="Detail">What was found, in words.</param>
+/// <param name="Detail">The result as text.</param>
 internal sealed record NodeProbe(string Node, long StartedAt, TimeSpan Latency, NodeReport? Report, bool PostgresAnswers, string Detail)
 {
     /// <summary>
-    /// True when the node is well: its PostgreSQL answers over the network and, as its agent says, accepts connections. Both, because a
-    /// postmaster answers also while its server starts or hangs, and an agent also when nobody else gets through to the server.
+    /// True when PostgreSQL responds over the network, and its agent reports that it accepts connections. Both are needed: a postmaster
+    /// responds even while its server starts or hangs, and an agent may reach a server that no other host can.
     /// </summary>
     public bool Success => PostgresAnswers && (Accepts || IsPgcm);
 
-    /// <summary>
-    /// True when the agent is pgsql-cluster-manager's: it says nothing of PostgreSQL, which is then taken at its own word.
-    /// </summary>
+    /// <summary>True for an agent of pgsql-cluster-manager. It does not report on PostgreSQL, so only the direct probe counts.</summary>
     public bool IsPgcm { get; init; }
 
     /// <summary>True when the agent answers and says that PostgreSQL accepts connections.</summary>

@@ -1,11 +1,9 @@
 namespace PgCluster.Engine.Health;
 
-/// <summary>What an observer without a PostgreSQL may be called.</summary>
+/// <summary>Validates the name of a standalone observer.</summary>
 internal static class ObserverName
 {
-    /// <summary>
-    /// Refuses a name that cannot stand in a key, or that an agent votes under already: two that share a key would be one voter.
-    /// </summary>
+    /// <summary>Refuses a name that is invalid in a key, or that an agent uses. Two observers with one key would share a vote.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     public static void Check(string name, ClusterConfig config)
     {

@@ -3,18 +3,16 @@ using System.Globalization;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Which node serves a read: one at random of the standbys that are healthy, not avoided and within every limit asked for; while there is a
-/// primary they also have to stream, or to have the position asked for. The primary serves it when asked for, or when no healthy standby
-/// has anything to say about its lag; never because standbys are too far behind: that would move the load of all reads to the one node that
-/// must not be overloaded.
+/// Chooses the node for a read: a random standby that is healthy, not avoided, and within the requested limits. While there is a primary,
+/// the standby must also stream or have the requested position. The primary is chosen on request, or when no healthy standby reports its
+/// lag. It is never chosen because the standbys lag, since all reads together could overload it.
 /// </summary>
 internal static class ReadRouter
 {
-    /// <summary>Chooses.</summary>
     /// <param name="cluster">The cluster's name, for the error.</param>
     /// <param name="nodes">Every node.</param>
-    /// <param name="pick">Gives a number from 0 to below its argument.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, saying of each node why not.</exception>
+    /// <param name="pick">Returns a number from 0 up to, but excluding, its argument.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, with the reason for each node.</exception>
     public static SyncedNode Choose(string cluster, IReadOnlyList<ReadCandidate> nodes, ReadRequest request, Func<int, int> pick)
     {
         var primaries = nodes.Where(n => n.Node.Role == NodeRole.Primary).ToArray();
@@ -76,7 +74,7 @@ internal static class ReadRouter
 
         List<string> Against(ReadCandidate node) => AgainstAnyRead(node, MayDoWithoutStream(node.Node));
 
-        // On an older timeline the same position is another history.
+        // On an older timeline, the same position may refer to different WAL.
         bool MayDoWithoutStream(ClusterNode node) =>
             node.Timeline == newest && (!hasPrimary || (request.PastLsn is { } wanted && HasReplayed(node, wanted)));
 
@@ -171,9 +169,9 @@ internal static class ReadRouter
             + $"replayed {node.ReplayLsn ?? "unknown"}");
 }
 
-/// <summary>One node as a read may be routed to it.</summary>
+/// <summary>A node that might serve a read.</summary>
 /// <param name="Node">As its agent describes it.</param>
-/// <param name="Health">The own view of who asks.</param>
+/// <param name="Health">The caller's local view.</param>
 /// <param name="Avoided">True when the circuit breaker is open for it.</param>
-/// <param name="Evidence">What the health was concluded from.</param>
+/// <param name="Evidence">The evidence for its health.</param>
 internal sealed record ReadCandidate(ClusterNode Node, HealthState Health, bool Avoided, string Evidence);

@@ -1,23 +1,20 @@
 namespace PgCluster.Engine.Health;
 
-/// <summary>
-/// The observers' reports as one reader has them, each with the moment at which this reader first had that revision of it. Safe for any
-/// number of threads.
-/// </summary>
+/// <summary>A reader's copy of the observers' reports, each with the time at which it first saw that revision. Thread-safe.</summary>
 internal sealed class VoteLedger(TimeProvider time)
 {
     private readonly Lock _sync = new();
     private readonly Dictionary<string, Row> _rows = new(StringComparer.Ordinal);
     private long _listed;
 
-    /// <summary>Takes over what a list found; a report that is known already keeps its moment.</summary>
+    /// <summary>Replaces the reports with a full read. An unchanged report keeps its timestamp.</summary>
     public void Replace(StoreRange range)
     {
         lock (_sync)
         {
             if (range.Revision < _listed || _rows.Values.Any(row => row.Revision > range.Revision))
             {
-                // The store has gone back in time.
+                // etcd was reverted to an earlier revision.
                 _rows.Clear();
             }
 
@@ -34,7 +31,7 @@ internal sealed class VoteLedger(TimeProvider time)
         }
     }
 
-    /// <summary>Takes over a change unless the last list was made after it; false for a gap, after which a list is needed.</summary>
+    /// <summary>Applies a change unless the last full read includes it. Returns false for a gap, which requires a full read.</summary>
     public bool Apply(StoreEvent change)
     {
         lock (_sync)
@@ -65,8 +62,8 @@ internal sealed class VoteLedger(TimeProvider time)
     }
 
     /// <summary>
-    /// Every report with its age, for a reader that does not stay to see whether it is written again: one that was found and not written
-    /// since may be as old as its writer's wall clock says.
+    /// Every report with its age, for a one-time reader. A report that has not been rewritten since the first read is at least as old as
+    /// its writer's wall clock indicates.
     /// </summary>
     public IReadOnlyList<ObserverView> ViewsInDoubt()
     {
@@ -81,7 +78,7 @@ internal sealed class VoteLedger(TimeProvider time)
         }
     }
 
-    /// <summary>True when every report was written while this reader looked.</summary>
+    /// <summary>True when every report has been written since the first read.</summary>
     public bool AllWritten
     {
         get
@@ -100,7 +97,7 @@ internal sealed class VoteLedger(TimeProvider time)
             return;
         }
 
-        // The key is whose word it is: a report that names somebody else would give one observer two votes.
+        // The name must match the key, or one observer could have two votes.
         if (HealthReport.FromJson(entry.Value) is { } report && StoreKeys.Health + report.Observer == entry.Key)
         {
             _rows[entry.Key] = new Row(report, entry.ModRevision, time.GetTimestamp(), written);
@@ -114,20 +111,18 @@ internal sealed class VoteLedger(TimeProvider time)
     private sealed record Row(HealthReport Report, long Revision, long SeenAt, bool Written);
 }
 
-/// <summary>A report as a reader has it.</summary>
-/// <param name="Report">What the observer wrote.</param>
-/// <param name="SinceSeen">How long the reader has had it, by its own monotonic clock: added to every age in it.</param>
+/// <summary>An observer's report and its age at the reader.</summary>
+/// <param name="SinceSeen">The time since the reader received it, by the reader's monotonic clock. It is added to every age.</param>
 internal sealed record ObserverView(HealthReport Report, TimeSpan SinceSeen)
 {
-    /// <summary>The observer's name.</summary>
     public string Observer => Report.Observer;
 
-    /// <summary>How long ago it last looked at any node; null when it never did.</summary>
+    /// <summary>The time since its last probe of any node; null if there was none.</summary>
     public TimeSpan? AttemptAge => Report.Votes.Count == 0 ? null : Report.Votes.Min(AttemptAgeOf);
 
-    /// <summary>How long ago it looked at that node.</summary>
+    /// <summary>The time since its last probe of that node.</summary>
     public TimeSpan AttemptAgeOf(HealthVote vote) => TimeSpan.FromMilliseconds(vote.AttemptAgeMs) + SinceSeen;
 
-    /// <summary>How long ago it saw that node well; null when it never did.</summary>
+    /// <summary>The time since its last successful probe of that node; null if there was none.</summary>
     public TimeSpan? SuccessAgeOf(HealthVote vote) => vote.SuccessAgeMs is { } age ? TimeSpan.FromMilliseconds(age) + SinceSeen : null;
 }

@@ -1,13 +1,12 @@
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Looks at every server by itself each <see cref="Interval"/>, and tells when two of them accept writes. Each has a loop of its own: one
-/// that is silent keeps nobody waiting. What it has seen stays known from one run to the next, so that it can go on with other nodes.
+/// Probes every server directly each <see cref="Interval"/>, and reports when two accept writes. Each server has its own loop, so an
+/// unresponsive one delays no other. The state is kept between runs, which may have different nodes.
 /// </summary>
-/// <param name="probe">The way to the servers.</param>
 internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
 {
-    /// <summary>Time between the end of one look at a server and the next.</summary>
+    /// <summary>The time from the end of one probe of a server to the next.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly long _origin = time.GetTimestamp();
@@ -15,10 +14,10 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
     private DirectSqlNotice? _notice;
     private string[] _nodes = [];
 
-    /// <summary>Looks until <paramref name="cancellationToken"/> ends it. One run at a time.</summary>
+    /// <summary>Runs until cancelled. Runs must not overlap.</summary>
     /// <param name="config">The cluster as it is now.</param>
-    /// <param name="changed">Told about a split brain and its end; one at a time, in order.</param>
-    /// <param name="warn">Told, once, that servers cannot be asked from here.</param>
+    /// <param name="changed">Called for a split brain and for its end, serially and in order.</param>
+    /// <param name="warn">Called once per cause if this host cannot query the servers.</param>
     public async Task RunAsync(
         ClusterConfig config, Func<SplitBrainChange, Task> changed, Action<string> warn, CancellationToken cancellationToken)
     {
@@ -36,7 +35,7 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
         _nodes = [.. config.Nodes.Select(n => n.Name)];
         if (_nodes.Length == 0)
         {
-            // Nobody to look at yet: whoever calls ends this when there is.
+            // There are no nodes yet. The caller cancels this run when there are.
             await Task.Delay(Timeout.InfiniteTimeSpan, time, cancellationToken);
         }
 

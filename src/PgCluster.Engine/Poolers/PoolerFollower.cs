@@ -26,7 +26,6 @@ internal sealed class PoolerFollower(
     /// <summary>Called after every change of <see cref="State"/>.</summary>
     public Action Changed { private get; init; } = () => { };
 
-    /// <summary>The current progress.</summary>
     public PoolerFollowerState State
     {
         get

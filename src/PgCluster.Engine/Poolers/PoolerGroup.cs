@@ -17,7 +17,6 @@ internal sealed class PoolerGroup
     /// <summary>Every pooler's name.</summary>
     public IReadOnlyCollection<string> Names => [.. _controllers.Keys.Order(StringComparer.Ordinal)];
 
-    /// <summary>No pooler at all.</summary>
     public static PoolerGroup None(IClusterPeers peers) => new(peers, new Dictionary<string, string>());
 
     /// <summary>Finds the configured and the registered poolers. A registration overrides the configuration.</summary>

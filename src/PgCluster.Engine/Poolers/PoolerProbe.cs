@@ -5,7 +5,6 @@ namespace PgCluster.Engine.Poolers;
 
 /// <summary>Probes one pooler and describes it as a <see cref="PoolerInfo"/>, also when it does not respond.</summary>
 /// <param name="identity">The pooler's configured properties.</param>
-/// <param name="console">Its console.</param>
 /// <param name="pauses">The pauses that its controller holds.</param>
 /// <param name="timeout">How long the console may take.</param>
 /// <param name="timeProvider">Clock of the timeout.</param>
@@ -130,7 +129,7 @@ internal sealed class PoolerProbe(
     }
 }
 
-/// <summary>What a pooler is called and where it is: the part of <see cref="PoolerInfo"/> that is configured, not observed.</summary>
+/// <summary>The part of <see cref="PoolerInfo"/> that is configured, not observed.</summary>
 /// <param name="Host">Host name or address its clients connect to.</param>
 /// <param name="Port">TCP port its clients connect to.</param>
 /// <param name="Node">The PostgreSQL node on the same host; null on an application host.</param>

@@ -5,7 +5,6 @@ namespace PgCluster.Engine.Poolers;
 /// <summary>
 /// Validates a pooler's template periodically, so that an error is known before a failover needs the template while clients wait.
 /// </summary>
-/// <param name="console">Its console.</param>
 /// <param name="config">Its template.</param>
 /// <param name="primaries">Returns the addresses of all possible primaries.</param>
 /// <param name="timeout">How long the console may take.</param>

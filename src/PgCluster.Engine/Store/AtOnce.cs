@@ -1,9 +1,9 @@
 namespace PgCluster.Engine.Store;
 
-/// <summary>The same thing done to several at once.</summary>
+/// <summary>Runs an action concurrently for several names.</summary>
 internal static class AtOnce
 {
-    /// <summary>Does it for all, lets all of them finish, and names every one that failed.</summary>
+    /// <summary>Waits for all actions, then throws an error that names each one that failed.</summary>
     public static async Task EachAsync(IReadOnlyCollection<string> names, Func<string, Task> action)
     {
         var tasks = names.Select(async name =>

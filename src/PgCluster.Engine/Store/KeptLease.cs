@@ -1,9 +1,9 @@
 namespace PgCluster.Engine.Store;
 
-/// <summary>The lease below what a process says of itself: a new one whenever the last is lost. One caller at a time.</summary>
+/// <summary>The lease for a process's own keys, which is replaced whenever it is lost. Not thread-safe.</summary>
 internal sealed class KeptLease(IClusterStore store, TimeSpan timeToLive)
 {
-    /// <summary>Null until the store has answered.</summary>
+    /// <summary>Null until etcd has granted a lease.</summary>
     public IStoreLease? Current { get; private set; }
 
     public bool IsAlive => Current is { Lost.IsCancellationRequested: false };
@@ -18,7 +18,7 @@ internal sealed class KeptLease(IClusterStore store, TimeSpan timeToLive)
         return Current ??= await store.GrantLeaseAsync(timeToLive, cancellationToken);
     }
 
-    /// <summary>Takes the keys away, unless a successor goes on writing them.</summary>
+    /// <summary>Revokes the lease and so deletes its keys, unless a successor continues to write them.</summary>
     public ValueTask EndAsync(bool isFollowed = false)
     {
         (var ended, Current) = (Current, null);

@@ -1,14 +1,14 @@
 namespace PgCluster.Engine.Store;
 
 /// <summary>
-/// Tracks a key or a prefix: a <see cref="StoreEvent.Current"/>, then every put and delete after it. After a gap, and
-/// <paramref name="retry"/> after an error of the store, it begins again with a new <see cref="StoreEvent.Current"/>.
-/// <paramref name="failed"/> hears of each error, and may throw to end the loop.
+/// Tracks a key or a prefix: a <see cref="StoreEvent.Current"/>, then every later put and delete. It restarts with a new
+/// <see cref="StoreEvent.Current"/> after a gap, or <paramref name="retry"/> after an etcd error. <paramref name="failed"/> receives each
+/// error, and may throw to end the loop.
 /// </summary>
 internal sealed class KeyLoop(
     IClusterStore store, string key, bool isPrefix, TimeSpan retry, TimeProvider time, Action<PgClusterException> failed)
 {
-    /// <summary>How long one read may take, where that is less than the store allows.</summary>
+    /// <summary>The timeout of one read, if it is shorter than etcd.timeout.</summary>
     public TimeSpan ReadTimeout { get; init; } = Timeout.InfiniteTimeSpan;
 
     /// <summary>Runs until it is cancelled.</summary>
@@ -37,13 +37,13 @@ internal sealed class KeyLoop(
         }
     }
 
-    /// <summary>What stands there now.</summary>
+    /// <summary>Reads the current entries.</summary>
     public async Task<StoreEvent.Current> ReadAsync(CancellationToken cancellationToken)
     {
         using var budget = new TimeLimit(ReadTimeout, time, cancellationToken);
         try
         {
-            // A range also for one key: it says at which revision an absent key was absent.
+            // Read a range even for one key, because it returns a revision also when the key is absent.
             var range = await store.ListAsync(key, budget.Token);
             return new(range with { Entries = [.. range.Entries.Where(e => isPrefix || e.Key == key)] });
         }

@@ -2,9 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Engine.Store;
 
-/// <summary>
-/// Keeps one key in the store for as long as this process lives: under a lease, written again when its value changes or the lease was lost.
-/// </summary>
+/// <summary>Keeps a leased key in etcd while this process runs. Rewrites it when its value changes or the lease is lost.</summary>
 internal sealed partial class LeasedKey(
     IClusterStore store, string key, TimeSpan timeToLive, TimeSpan retry, TimeProvider time, ILogger logger)
 {
@@ -12,16 +10,16 @@ internal sealed partial class LeasedKey(
     private readonly Episode _trouble = new(time);
     private TaskCompletionSource _changed = new();
 
-    /// <summary>True while the lease is alive: the store answers.</summary>
+    /// <summary>True while the lease is alive, which shows that etcd responds.</summary>
     public bool IsAlive => _kept.IsAlive;
 
     /// <summary>To be called whenever the value may have changed.</summary>
     public void Wake() => Volatile.Read(ref _changed).TrySetResult();
 
-    /// <summary>Works until one of the tokens ends it.</summary>
-    /// <param name="value">What stands there.</param>
-    /// <param name="stop">The key goes with it.</param>
-    /// <param name="followed">This process's successor writes the key from then on: it stays for that one.</param>
+    /// <summary>Runs until either token is cancelled.</summary>
+    /// <param name="value">Returns the current value.</param>
+    /// <param name="stop">Stops the loop and deletes the key.</param>
+    /// <param name="followed">Stops the loop and leaves the key for the successor process.</param>
     public async Task RunAsync(Func<string> value, CancellationToken stop, CancellationToken followed)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, followed);
@@ -31,7 +29,7 @@ internal sealed partial class LeasedKey(
         {
             while (true)
             {
-                // Before the value is looked at: what changes after that look ends the wait.
+                // Create the signal before reading the value, so that any later change ends the wait.
                 var changed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
                 Volatile.Write(ref _changed, changed);
                 try

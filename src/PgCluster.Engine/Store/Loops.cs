@@ -7,8 +7,8 @@ namespace PgCluster.Engine.Store;
 internal static class Loops
 {
     /// <summary>
-    /// What the loops write to <paramref name="channel"/>. Ends quietly with the token, or with the error of the first loop that fails; no
-    /// loop outlives the enumeration.
+    /// Yields the items that the loops write to <paramref name="channel"/>. Ends normally on cancellation, or throws the first error of any
+    /// loop. No loop outlives the enumeration.
     /// </summary>
     public static async IAsyncEnumerable<T> MergeAsync<T>(
         Channel<T> channel, Func<CancellationToken, IEnumerable<Task>> start, [EnumeratorCancellation] CancellationToken cancellationToken)

@@ -1,16 +1,16 @@
 namespace PgCluster.Engine.Store;
 
-/// <summary>Where things stand in the store, below the cluster's namespace.</summary>
+/// <summary>The etcd keys, relative to the cluster's namespace.</summary>
 /// <param name="Primary">Key of the primary's address (etcd.primary_key).</param>
 internal sealed partial record StoreKeys(string Primary)
 {
-    /// <summary>Prefix of the cluster's lock: the same that pgsql-cluster-manager locks, so that both keep each other out.</summary>
+    /// <summary>Prefix of the cluster lock. pgsql-cluster-manager uses the same one, so the two products exclude each other.</summary>
     public string Lock => Primary + "/";
 
     /// <summary>Prefix of the nodes' reports, each under its agent's lease.</summary>
     public const string Nodes = "/nodes/";
 
-    /// <summary>Prefix of the poolers' registrations, each under its keeper's lease.</summary>
+    /// <summary>Prefix of the poolers' registrations, each under its controller's lease.</summary>
     public const string Poolers = "/poolers/";
 
     /// <summary>Prefix of the proxies' reports, each under its proxy's lease.</summary>
@@ -19,10 +19,10 @@ internal sealed partial record StoreKeys(string Primary)
     /// <summary>The node that may run as a primary, under a lease of its agent.</summary>
     public const string Leader = "/leader";
 
-    /// <summary>Who was the leader last: what outlives the lease.</summary>
+    /// <summary>The most recent leader. This key outlives the lease.</summary>
     public const string LastLeader = "/last-leader";
 
-    /// <summary>What the leader writes again and again: without it for the length of a lease, it has stopped.</summary>
+    /// <summary>The leader's heartbeat. A leader that has not written it for the length of its lease has stopped.</summary>
     public const string LeaderHeartbeat = "/leader-beat";
 
     /// <summary>The grants on which the leader's standby lease depends.</summary>
@@ -31,12 +31,10 @@ internal sealed partial record StoreKeys(string Primary)
     /// <summary>The periods in which a leader reached no standby. They determine the length of the standby lease.</summary>
     public const string Silences = "/silences";
 
-    /// <summary>There while the agents are to replace nobody by themselves; under a lease that nobody renews.</summary>
+    /// <summary>Exists while automatic failover is suspended. Its lease is never renewed.</summary>
     public const string Suspended = "/suspended";
 
-    /// <summary>
-    /// Prefix of the nodes that are out of service, each by name; under a lease that nobody renews where it ends by itself.
-    /// </summary>
+    /// <summary>Prefix of the nodes that are out of service, by name. A timed suspension has a lease that is never renewed.</summary>
     public const string SuspendedNodes = "/suspended-nodes/";
 
     /// <summary>The current or last operation's decision.</summary>
@@ -51,19 +49,19 @@ internal sealed partial record StoreKeys(string Primary)
     /// <summary>Which role each node has, as the leader decided last.</summary>
     public const string Roles = "/roles";
 
-    /// <summary>Prefix of what the observers see of the nodes, each under its observer's lease.</summary>
+    /// <summary>Prefix of the health reports, each under its observer's lease.</summary>
     public const string Health = "/health/";
 
     /// <summary>Prefix of the history; keys sort by time.</summary>
     public const string History = "/history/";
 
-    /// <summary>Prefix of what any agent may write to the history and one of them has, by kind: what that was about.</summary>
+    /// <summary>Prefix of the last reported event of each kind, so that only one agent adds it to the history.</summary>
     public const string Reported = "/reported/";
 
-    /// <summary>Which database system the cluster is; absent until it is initialised.</summary>
+    /// <summary>The cluster's identity; absent until it is initialized.</summary>
     public const string Cluster = "/cluster";
 
-    /// <summary>Prefix of what the cluster has agreed on about its nodes.</summary>
+    /// <summary>Prefix of the member records.</summary>
     public const string Members = "/members/";
 
     /// <summary>See <see cref="InheritedOptions"/>. It is read together with the members, whose names cannot begin with a dot.</summary>

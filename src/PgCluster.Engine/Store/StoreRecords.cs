@@ -12,15 +12,15 @@ internal sealed record StoreEntry(string Key, string Value, long CreateRevision,
 
 /// <summary>Keys read at one revision.</summary>
 /// <param name="Entries">Ordered by key.</param>
-/// <param name="Revision">The store's revision at the reading: a watch from the next one misses nothing.</param>
+/// <param name="Revision">The etcd revision of the read. A watch from the next revision misses nothing.</param>
 internal sealed record StoreRange(IReadOnlyList<StoreEntry> Entries, long Revision);
 
-/// <summary>Those of the keys asked for that exist, and the holder of a lock, all at one revision.</summary>
+/// <summary>The requested keys that exist, and the holder of a lock, all at one revision.</summary>
 internal sealed record StoreSnapshot(IReadOnlyList<StoreEntry> Entries, StoreLockState? Lock);
 
-/// <summary>What a transaction did.</summary>
+/// <summary>The result of a transaction.</summary>
 /// <param name="Succeeded">True when every condition held and the operations were done.</param>
-/// <param name="Revision">The mod revision of the keys that it has put; otherwise a revision of the store after it.</param>
+/// <param name="Revision">The mod revision of the keys that it has put; otherwise an etcd revision after it.</param>
 internal sealed record StoreCommit(bool Succeeded, long Revision);
 
 /// <summary>A condition of a transaction.</summary>
@@ -30,36 +30,31 @@ internal abstract record StoreCondition(string Key)
     public static StoreCondition Unchanged(string key, StoreEntry? read) =>
         read is null ? new Absent(key) : new ModRevisionIs(key, read.ModRevision);
 
-    /// <summary>The key is absent.</summary>
     public sealed record Absent(string Key) : StoreCondition(Key);
 
-    /// <summary>The key has this mod-revision.</summary>
     public sealed record ModRevisionIs(string Key, long ModRevision) : StoreCondition(Key);
 
     /// <summary>The key has this create-revision: it is still the same incarnation.</summary>
     public sealed record CreateRevisionIs(string Key, long CreateRevision) : StoreCondition(Key);
 
-    /// <summary>The key has this value.</summary>
     public sealed record ValueIs(string Key, string Value) : StoreCondition(Key);
 }
 
 /// <summary>A write of a transaction.</summary>
 internal abstract record StoreOperation(string Key)
 {
-    /// <summary>Writes the key.</summary>
     public sealed record Put(string Key, string Value, IStoreLease? Lease = null) : StoreOperation(Key);
 
-    /// <summary>Deletes the key.</summary>
     public sealed record Delete(string Key) : StoreOperation(Key);
 }
 
-/// <summary>What a watch delivers.</summary>
+/// <summary>An event of a watch.</summary>
 internal abstract record StoreEvent(long Revision)
 {
-    /// <summary>Where one key is tracked: that key after this event; null when it is absent.</summary>
+    /// <summary>For a watch on one key, its entry after this event; null when it is absent.</summary>
     public StoreEntry? After => this is Current { Range.Entries: [var entry] } ? entry : (this as Put)?.Entry;
 
-    /// <summary>What stands there now, whatever was missed before. Only a <see cref="Engine.Store.KeyLoop"/> says so.</summary>
+    /// <summary>The current entries, which supersede any missed events. Only <see cref="Engine.Store.KeyLoop"/> emits it.</summary>
     public sealed record Current(StoreRange Range) : StoreEvent(Range.Revision);
 
     /// <summary>A key was written.</summary>
@@ -71,35 +66,34 @@ internal abstract record StoreEvent(long Revision)
     /// <summary>
     /// Events up to <paramref name="Revision"/> are gone: read the keys again. Events after it follow.
     /// </summary>
-    /// <param name="WentBack">True when the store was restored or lost its data, so that earlier revisions occur again.</param>
+    /// <param name="WentBack">True when etcd was restored or lost its data, so that earlier revisions occur again.</param>
     public sealed record Gap(long Revision, bool WentBack = false) : StoreEvent(Revision);
 }
 
-/// <summary>Who takes a lock and why.</summary>
+/// <summary>The holder of a lock, and its purpose.</summary>
 /// <param name="Name">user@host, or the node's name.</param>
-/// <param name="Purpose">What for, for example failover to pg02.</param>
+/// <param name="Purpose">For example, failover to pg02.</param>
 internal sealed record LockHolder(string Name, string Purpose)
 {
     public string ToJson(DateTimeOffset since) => JsonSerializer.Serialize(new(Name, Purpose, since), EngineJson.Default.LockRecord);
 
-    /// <summary>Another tool's key has nothing in it, or something of its own: then the names are empty.</summary>
+    /// <summary>Returns empty fields for another tool's key, whose value is empty or in another format.</summary>
     public static LockHolder FromJson(string json) =>
         EngineJson.Read(json, EngineJson.Default.LockHolder) is { Name: not null, Purpose: not null } holder ? holder : new("", "");
 }
 
-/// <summary>What stands in a lock's key.</summary>
+/// <summary>The value of a lock's key.</summary>
 internal sealed record LockRecord(string Name, string Purpose, DateTimeOffset Since);
 
 /// <summary>A held lock as others see it.</summary>
 /// <param name="Key">The owner's key.</param>
-/// <param name="CreateRevision">Create-revision of that key: what proves ownership.</param>
-/// <param name="Holder">Who and why; the name is empty when another tool took it.</param>
+/// <param name="CreateRevision">The create-revision of that key, which proves ownership.</param>
+/// <param name="Holder">Its name is empty when another tool holds the lock.</param>
 internal sealed record StoreLockState(string Key, long CreateRevision, LockHolder Holder);
 
-/// <summary>The store's health as seen from here.</summary>
+/// <summary>The health of etcd as this client sees it.</summary>
 /// <param name="HasQuorum">True when a linearizable read is answered.</param>
-/// <param name="Revision">The store's revision; 0 without a quorum.</param>
-/// <param name="Endpoints">Each endpoint.</param>
+/// <param name="Revision">The etcd revision; 0 without a quorum.</param>
 internal sealed record StoreHealth(bool HasQuorum, long Revision, IReadOnlyList<StoreEndpointHealth> Endpoints)
 {
     /// <summary>
@@ -109,10 +103,10 @@ internal sealed record StoreHealth(bool HasQuorum, long Revision, IReadOnlyList<
         && Endpoints.Count(e => e.Healthy || e.TimedOut) * 2 > Endpoints.Count;
 }
 
-/// <summary>One endpoint of the store.</summary>
+/// <summary>The health of one etcd endpoint.</summary>
 /// <param name="Endpoint">Its URL.</param>
 /// <param name="Healthy">True when it answers and knows a leader.</param>
-/// <param name="IsLeader">True when it leads.</param>
+/// <param name="IsLeader">True when it is etcd's leader.</param>
 /// <param name="Version">Its version; empty when it does not answer.</param>
 /// <param name="Detail">The error when it does not answer.</param>
 internal sealed record StoreEndpointHealth(string Endpoint, bool Healthy, bool IsLeader, string Version, string Detail)
@@ -120,16 +114,16 @@ internal sealed record StoreEndpointHealth(string Endpoint, bool Healthy, bool I
     /// <summary>True when it has neither responded nor refused the connection.</summary>
     public bool TimedOut { get; init; }
 
-    /// <summary>True when it takes no more writes until somebody makes room.</summary>
+    /// <summary>True when it refuses writes until an operator frees space.</summary>
     public bool IsFull { get; init; }
 
-    /// <summary>True for a member that only copies the others: it has no vote, and answers no request for a key.</summary>
+    /// <summary>True for a learner, which replicates the data, but neither votes nor serves keys.</summary>
     public bool IsLearner { get; init; }
 
-    /// <summary>What its data take on its disk, in bytes.</summary>
+    /// <summary>The size of its database on disk, in bytes.</summary>
     public long Size { get; init; }
 
-    /// <summary>How much that may be; 0 when it does not say, as before etcd 3.6.</summary>
+    /// <summary>The limit of that size; 0 when it is not reported, as before etcd 3.6.</summary>
     public long Quota { get; init; }
 }
 

@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Access;
 
-/// <summary>The answer to the question whether a server can serve the applications.</summary>
+/// <summary>Decides whether a server can serve the applications.</summary>
 internal static class ServingRule
 {
     /// <summary>The server's own logins, and those that any of the others has seen on a primary.</summary>

@@ -8,7 +8,7 @@ internal enum TrialScope
     /// <summary>Those that have not passed since the server last loaded its configuration.</summary>
     Unproven,
 
-    /// <summary>The few whose turn it is.</summary>
+    /// <summary>The next few in the rotation.</summary>
     Next,
 
     None,
@@ -29,7 +29,7 @@ internal sealed record ServingSurvey(
 
 /// <param name="Subject">The database, role or pooler.</param>
 /// <param name="Part">What fails for it. With the subject, it identifies the fault on every node.</param>
-/// <param name="IsCertain">False if the trial could not be made, or if the state may be intended.</param>
+/// <param name="IsCertain">False if the trial could not run, or if the state may be intended.</param>
 internal sealed record ServingFault(string Subject, string Part, string Cause, bool IsCertain = true)
 {
     public bool IsAmong(IEnumerable<ServingFault> faults) =>

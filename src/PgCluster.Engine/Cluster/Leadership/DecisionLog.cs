@@ -9,9 +9,7 @@ internal static class DecisionLog
     /// Decides operation <paramref name="id"/> unless it is already decided, and returns the stored decision. It reads before it writes, so
     /// a retry after a lost response returns the same result.
     /// </summary>
-    /// <param name="id">The operation.</param>
     /// <param name="state">The requested decision.</param>
-    /// <param name="timeline">The timeline to record.</param>
     /// <param name="conditions">Further conditions, for example that the caller still holds the cluster lock.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.PlanStale"/> when another operation has begun since; <see cref="Reason.LockLost"/> when a condition did not hold.
@@ -72,7 +70,6 @@ internal enum DecisionState
 /// record shows which node is the primary and since which timeline.
 /// </summary>
 /// <param name="Id">The operation.</param>
-/// <param name="State">The decision.</param>
 /// <param name="From">The old primary; null when there was none.</param>
 /// <param name="Target">The node to promote.</param>
 /// <param name="Timeline">The target's timeline after its promotion; 0 before.</param>

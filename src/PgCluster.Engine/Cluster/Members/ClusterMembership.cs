@@ -1,12 +1,10 @@
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>
-/// The nodes a process began its work with, and whether they still are the cluster's. When they are not, it ends its work and begins anew.
-/// </summary>
-/// <param name="members">What stands in the store.</param>
+/// <summary>The members with which a process started. When they change, the process restarts its work.</summary>
+/// <param name="members">The member records in etcd.</param>
 internal sealed class ClusterMembership(ClusterConfig file, Members members)
 {
-    /// <summary>How long a process that ends its work lets the calls that are under way come to their end.</summary>
+    /// <summary>How long a process waits for calls in progress before it restarts its work.</summary>
     public static readonly TimeSpan LongestDrain = TimeSpan.FromSeconds(15);
 
     private readonly TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -17,15 +15,13 @@ internal sealed class ClusterMembership(ClusterConfig file, Members members)
     /// <summary>Revision of the latest change of the members that is known to be in <see cref="Config"/>.</summary>
     public long Revision { get; private set; } = members.Revision;
 
-    /// <summary>Completes when <see cref="Config"/> is not the cluster's any more.</summary>
+    /// <summary>Completes when <see cref="Config"/> is outdated.</summary>
     public Task Changed => _changed.Task;
 
-    /// <summary>The records that are not in effect, each with why.</summary>
+    /// <summary>The ignored records, each with the reason.</summary>
     public IReadOnlyDictionary<string, string> Refused(Members now) => MemberRule.Refused(file, now);
 
-    /// <summary>
-    /// Compares with what stands in the store now; false, and <see cref="Changed"/> completes, when the work has to begin anew.
-    /// </summary>
+    /// <summary>Returns false, and completes <see cref="Changed"/>, if these members result in a different configuration.</summary>
     public bool IsCurrent(Members now)
     {
         if (MemberOverlay.Apply(file, now).Equals(Config))
@@ -41,20 +37,19 @@ internal sealed class ClusterMembership(ClusterConfig file, Members members)
 
 /// <summary>Everything below <c>/members/</c> at one moment.</summary>
 /// <param name="Records">The records by the node's name, the latest last.</param>
-/// <param name="Revision">Revision of the latest change; 0 when there was none, -1 when the store was not asked.</param>
+/// <param name="Revision">Revision of the latest change; 0 when there was none, -1 when etcd was not read.</param>
 internal sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records, long Revision)
 {
     /// <summary>Null when the cluster has inherited none.</summary>
     public InheritedOptions? Inherited { get; init; }
 
-    /// <summary>What is known before the store has answered: nothing.</summary>
+    /// <summary>The value before etcd has been read.</summary>
     public static Members Unread { get; } = new(new Dictionary<string, MemberRecord>(), -1);
 
-    /// <summary>Reads them.</summary>
     public static async Task<Members> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
         From((await store.ListAsync(StoreKeys.Members, cancellationToken)).Entries);
 
-    /// <summary>Of these entries the ones that can be read.</summary>
+    /// <summary>Skips entries that cannot be parsed.</summary>
     public static Members From(IReadOnlyList<StoreEntry> entries) => new(
         entries.Where(e => e.Key != StoreKeys.Inherited).OrderBy(e => e.ModRevision)
             .Select(e => (Name: e.Key[StoreKeys.Members.Length..], Record: MemberRecord.FromJson(e.Value)))
@@ -65,7 +60,6 @@ internal sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records
         Inherited = InheritedOptions.FromJson(entries.FirstOrDefault(e => e.Key == StoreKeys.Inherited)?.Value),
     };
 
-    /// <summary>All but these.</summary>
     internal Members Without(IEnumerable<string> names) =>
         this with { Records = Records.ExceptBy(names, r => r.Key, StringComparer.Ordinal).ToDictionary(StringComparer.Ordinal) };
 }

@@ -1,19 +1,16 @@
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>
-/// Lays the members that stand in the store over the nodes of a configuration file. Agents, observers and clients all see the cluster
-/// through this, so that they agree on its nodes whatever their files say.
+/// Applies the member records in etcd to the nodes of a configuration file. Agents, observers and clients all use the result, so they agree
+/// on the nodes even if their files differ.
 /// </summary>
 internal static class MemberOverlay
 {
-    /// <summary>
-    /// The configuration that is in effect. Nodes of the file keep their place; those that only the store has follow by name.
-    /// </summary>
-    /// <param name="members">What stands in the store.</param>
+    /// <summary>The effective configuration. The file's nodes keep their order, and nodes that only etcd has follow by name.</summary>
     public static ClusterConfig Apply(ClusterConfig file, Members members) =>
         ApplyUnchecked(file, members.Without(MemberRule.Refused(file, members).Keys));
 
-    /// <summary>The same with the records that <see cref="MemberRule"/> refuses: to see what is wrong with them.</summary>
+    /// <summary>Also applies the records that <see cref="MemberRule"/> refuses, so that they can be validated.</summary>
     internal static ClusterConfig ApplyUnchecked(ClusterConfig file, Members members)
     {
         file = members.Inherited?.ApplyTo(file) ?? file;
@@ -34,12 +31,12 @@ internal static class MemberOverlay
         {
             Nodes = [.. nodes],
 
-            // Beside a removed node nobody keeps its pauses any more.
+            // A pooler on a removed node has no controller.
             Poolers = [.. file.Poolers.Where(p => !gone.Contains(p.Node)).Select(p => Beside(p, file, nodes))],
         };
     }
 
-    /// <summary>A node of its own out of a record; null when the record does not say enough.</summary>
+    /// <summary>Creates a node from its record alone; null when the record is incomplete.</summary>
     internal static NodeConfig? New(string name, MemberRecord record) =>
         record is { Host: { } host, Agent: { } agent, Http: { } http } && HostPort.TryParse(agent) is { } agentAddress
             && HostPort.TryParse(http) is { } httpAddress
@@ -59,7 +56,7 @@ internal static class MemberOverlay
         LogFile = record.LogFile ?? node.LogFile,
     };
 
-    /// <summary>A pooler whose keeper is the agent of its node goes with that agent's address.</summary>
+    /// <summary>Updates the controller address of a pooler that its node's agent controls.</summary>
     private static PoolerConfig Beside(PoolerConfig pooler, ClusterConfig file, NodeConfig[] nodes) =>
         file.Nodes.FirstOrDefault(n => n.Name == pooler.Node)?.Agent == pooler.Keeper
             && nodes.FirstOrDefault(n => n.Name == pooler.Node) is { } now

@@ -4,8 +4,8 @@ using System.Text.Json.Nodes;
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>
-/// Value of <c>/members/NAME</c>: what the cluster has agreed on about a node. It lies over the configuration files, field by field: what
-/// is null here is as the file says. A node that no file has is a member when host, agent and http are set.
+/// Value of <c>/members/NAME</c>. Each field that is not null overrides the configuration files. A node that is in no file is a member when
+/// host, agent and http are set.
 /// </summary>
 internal sealed record MemberRecord : IJsonRecord, INodeAttributes
 {
@@ -57,7 +57,7 @@ internal sealed record MemberRecord : IJsonRecord, INodeAttributes
     /// <summary>True when the node was removed from the cluster, whatever a file says.</summary>
     public bool Removed { get; init; }
 
-    /// <summary>Of a removed node: true when its agent stops its server.</summary>
+    /// <summary>True when the agent of a removed node must stop its server.</summary>
     public bool StopServer { get; init; }
 
     /// <summary>Who wrote this: user@host.</summary>

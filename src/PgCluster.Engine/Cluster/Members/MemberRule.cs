@@ -1,17 +1,14 @@
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>
-/// Holds the members of the store to the rules of a configuration file: their words end up in pg_hba.conf, in paths and in metrics.
-/// </summary>
+/// <summary>Validates member records like a configuration file, because their values reach pg_hba.conf, paths and metrics.</summary>
 internal static class MemberRule
 {
-    /// <summary>The records that are left out as a whole, by name, each with what is wrong.</summary>
-    /// <param name="members">What stands in the store.</param>
+    /// <summary>The records that are ignored entirely, by name, each with its error.</summary>
     public static IReadOnlyDictionary<string, string> Refused(ClusterConfig file, Members members)
     {
         var refused = new Dictionary<string, string>(StringComparer.Ordinal);
 
-        // Nothing else is read of a removed one, and without its record it would be a member again.
+        // The other fields of a removed node are unused, and ignoring its record would make it a member again.
         foreach (var (name, record) in members.Records.Where(r => !r.Value.Removed))
         {
             if (MistakeIn(name, record) is { } mistake)
@@ -29,13 +26,13 @@ internal static class MemberRule
     }
 
     /// <summary>
-    /// The node as its own agent takes it. Its file says where data and log are, or whoever writes to etcd would have a server of their
-    /// choice copied to a new place and started, or its log appended to any file.
+    /// The node with the data directory and log file from its agent's own file. Otherwise, write access to etcd would be enough to have an
+    /// arbitrary server copied to a new directory and started, or its log appended to any file.
     /// </summary>
-    /// <param name="file">What that agent's file says.</param>
-    /// <param name="node">The node as the cluster has it.</param>
+    /// <param name="file">The agent's configuration file.</param>
+    /// <param name="node">The node with its member record applied.</param>
     /// <param name="holdsServer">
-    /// Whether a directory has a server already: one that an earlier version has put there is not left for an older one.
+    /// Whether a directory contains a server. One that an earlier version put there is not abandoned for older data.
     /// </param>
     public static NodeConfig WithOwnPaths(ClusterConfig file, NodeConfig node, Func<string, bool> holdsServer)
     {
@@ -51,7 +48,7 @@ internal static class MemberRule
         };
     }
 
-    /// <summary>What a file would be refused for; null when nothing is.</summary>
+    /// <summary>The first invalid value, by the rules for a configuration file; null if there is none.</summary>
     internal static string? MistakeIn(string name, MemberRecord record) =>
         Check("name", ConfigKinds.Name, name)
         ?? Check("host", ConfigKinds.Host, record.Host)
@@ -69,7 +66,7 @@ internal static class MemberRule
     private static string? Check<T>(string option, ConfigKind<T> kind, string? text) =>
         text is not null && kind.Parse(text, null).Expected is { } expected ? $"its {option} is not {expected}" : null;
 
-    /// <summary>Of two that have one name, slot or address, the one that was written later.</summary>
+    /// <summary>Finds two nodes with the same name, slot or address, and returns the one whose record is newer.</summary>
     private static (string Name, string Clash)? FindClash(ClusterConfig file, Members members)
     {
         var config = MemberOverlay.ApplyUnchecked(file, members);

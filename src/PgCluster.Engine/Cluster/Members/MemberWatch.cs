@@ -1,13 +1,10 @@
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>Notices that the cluster's nodes have changed, for whoever does not look at the store anyway.</summary>
+/// <summary>Detects membership changes for processes that do not otherwise poll etcd.</summary>
 internal static class MemberWatch
 {
-    /// <summary>
-    /// Returns when they are not those of <paramref name="membership"/> any more. A store that does not answer is asked again.
-    /// </summary>
-    /// <param name="membership">The nodes the caller works by.</param>
-    /// <param name="interval">How often to look.</param>
+    /// <summary>Returns when <paramref name="membership"/> is outdated. Failed reads are retried.</summary>
+    /// <param name="interval">The polling interval.</param>
     public static async Task WaitForChangeAsync(
         IClusterStore store, ClusterMembership membership, TimeSpan interval, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -22,7 +19,7 @@ internal static class MemberWatch
             }
             catch (PgClusterException)
             {
-                // Whoever needs the store says so; the nodes stay what they are meanwhile.
+                // Other users of etcd report the error. The known members stay in effect.
             }
 
             await Task.Delay(interval, time, cancellationToken);

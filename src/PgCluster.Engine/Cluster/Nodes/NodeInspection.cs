@@ -35,12 +35,11 @@ internal sealed record AgentInspection(string? FileError, IReadOnlyList<string> 
 
 /// <summary>An attempt to connect as the server's WAL receiver would.</summary>
 /// <param name="Node">The node connected to.</param>
-/// <param name="Tried">False when no attempt could be made.</param>
+/// <param name="Tried">False when no attempt was possible.</param>
 /// <param name="Error">libpq's message, or why there was no attempt; null when the connection succeeded.</param>
 internal sealed record ConnectionTrial(string Node, bool Tried, string? Error);
 
 /// <summary>The file system that holds a directory.</summary>
-/// <param name="Directory">The directory.</param>
 /// <param name="Size">Its size in bytes; 0 when unknown.</param>
 /// <param name="Available">Bytes that the server may still use.</param>
 internal sealed record FileSystemSpace(string Directory, long Size, long Available);

@@ -3,34 +3,29 @@ using System.Text.Json.Serialization;
 
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>A node as its own agent describes it; published in the store and answered by the agent.</summary>
-/// <param name="Postgres">Its server.</param>
-/// <param name="AgentVersion">Version of the agent.</param>
-/// <param name="ObservedAt">When, by the agent's clock.</param>
+/// <summary>An agent's report on its node, published in etcd and returned by the agent API.</summary>
+/// <param name="ObservedAt">The time by the agent's clock.</param>
 internal sealed partial record NodeReport(string Name, PostgresStatus Postgres, string AgentVersion, DateTimeOffset ObservedAt)
     : IJsonRecord
 {
     /// <summary>
-    /// Host and port of the server as the agent's own configuration has them: what clients are led to while it is the primary. Null from an
-    /// agent before this version.
+    /// The server's host and port in the agent's configuration, which clients use while it is the primary. Null from an older agent.
     /// </summary>
     public string? Address { get; init; }
 
     /// <summary>
-    /// Machine and data directory of the agent: tells an agent that was started again from another one of the same name. Null from an agent
-    /// before this version.
+    /// The agent's machine and data directory, which distinguish a restarted agent from another one of the same name. Null from an older
+    /// agent.
     /// </summary>
     public string? Place { get; init; }
 
-    /// <summary>True when the server ran already when its agent came: somebody else had started it.</summary>
+    /// <summary>True when the server was already running when its agent started.</summary>
     public bool FoundRunning { get; init; }
 
-    /// <summary>Revision of the latest change of the cluster's members that the agent works by; -1 before it has read any.</summary>
+    /// <summary>The latest membership revision that the agent has applied; -1 before it has read any.</summary>
     public long MembersRevision { get; init; }
 
-    /// <summary>
-    /// Why this node must not lead as it is: there is no guard and none can be started. Null when it may, as far as its agent knows.
-    /// </summary>
+    /// <summary>Why this node must not become the leader, such as a watchdog that cannot start; null if no reason is known.</summary>
     public string? CannotLead { get; init; }
 
     /// <summary>How many databases and logins would fail on this node; null before its first trial, and from an older agent.</summary>

@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>What an agent finds out about its server before the cluster is taken under management. Changes nothing.</summary>
+/// <summary>An agent's read-only survey of its server before the cluster is adopted.</summary>
 internal sealed record NodeSurvey : IJsonRecord
 {
     public required PostgresStatus Server { get; init; }
@@ -16,9 +16,7 @@ internal sealed record NodeSurvey : IJsonRecord
     /// <summary>True when pg_rewind can work on it: wal_log_hints or data checksums.</summary>
     public bool CanBeRewound { get; init; }
 
-    /// <summary>
-    /// What the agents' role lacks there, as somebody would grant it; null when nothing, or an agent before this version answers.
-    /// </summary>
+    /// <summary>The privileges that the agents' role still needs to be granted; null for none, and from an older agent.</summary>
     public IReadOnlyList<string>? MissingRights { get; init; }
 
     /// <summary>max_wal_senders.</summary>
@@ -30,7 +28,7 @@ internal sealed record NodeSurvey : IJsonRecord
     /// <summary>The application_name a standby streams under; null on a primary.</summary>
     public string? StreamsAs { get; init; }
 
-    /// <summary>The systemd unit that keeps the server, where that is not the agent's own; null when there is none.</summary>
+    /// <summary>The systemd unit that runs the server, unless it is the agent's; null when there is none.</summary>
     public string? Service { get; init; }
 
     /// <summary>Null when the server does not run, or an agent of an earlier version answers.</summary>
@@ -42,23 +40,22 @@ internal sealed record NodeSurvey : IJsonRecord
     /// <summary>Programs of other managers that run on this host.</summary>
     public IReadOnlyList<string>? ManagerPrograms { get; init; }
 
-    /// <summary>Whether this host gets into the other servers as a standby and as the agents' role.</summary>
+    /// <summary>Whether this host can log in to the other servers, for replication and as the agents' role.</summary>
     public IReadOnlyList<SurveyedLink>? Links { get; init; }
 
-    /// <summary>Whether a server could be made there; null where there is one.</summary>
+    /// <summary>Whether a server could be created on the node; null if it has one.</summary>
     public NewServerSurvey? NewServer { get; init; }
 
-    /// <summary>Version of the agent.</summary>
     public string? AgentVersion { get; init; }
 }
 
-/// <summary>What an agent finds out about a data directory that is empty.</summary>
-/// <param name="Version">Major version of the server that would be made there, the newest installed; 0 when none is.</param>
-/// <param name="Obstacle">Why none can be made, or copied to there; null when it can.</param>
+/// <summary>An agent's survey of an empty data directory.</summary>
+/// <param name="Version">The newest installed major version, which a new server would use; 0 when none is installed.</param>
+/// <param name="Obstacle">Why a server cannot be created there, by initdb or a base backup; null when it can.</param>
 internal sealed record NewServerSurvey(int Version, string? Obstacle);
 
-/// <summary>Whether a node gets into another node's server.</summary>
+/// <summary>Whether a node can log in to another node's server.</summary>
 /// <param name="Node">The other node.</param>
-/// <param name="Replication">Why not as a standby; null when it does.</param>
-/// <param name="Superuser">Why not as the agents' role; null when it does.</param>
+/// <param name="Replication">The error of a replication connection; null on success.</param>
+/// <param name="Superuser">The error of a login as the agents' role; null on success.</param>
 internal sealed record SurveyedLink(string Node, string? Replication, string? Superuser);

@@ -5,10 +5,10 @@ namespace PgCluster.Engine.Cluster;
 /// <summary>What a data directory holds.</summary>
 internal enum DataDirectoryState
 {
-    /// <summary>Nobody has looked, or could.</summary>
+    /// <summary>Not checked, or unreadable.</summary>
     Unknown = 0,
 
-    /// <summary>Nothing: it is missing, or has no file in it.</summary>
+    /// <summary>The directory is missing or empty.</summary>
     Empty,
 
     /// <summary>A database cluster.</summary>
@@ -21,10 +21,9 @@ internal enum DataDirectoryState
 /// <summary>Everything an agent sees of its server at one moment.</summary>
 internal sealed partial record PostgresStatus
 {
-    /// <summary>The condition.</summary>
     public required NodeState State { get; init; }
 
-    /// <summary>Primary or standby; what the data directory says when the server is down.</summary>
+    /// <summary>Primary or standby; read from the data directory when the server is down.</summary>
     public NodeRole Role { get; init; }
 
     /// <summary>Process id of the postmaster; 0 when it does not run.</summary>
@@ -42,7 +41,7 @@ internal sealed partial record PostgresStatus
     /// <summary>Write position of a primary, receive position of a standby; the latest checkpoint when down.</summary>
     public Lsn? Lsn { get; init; }
 
-    /// <summary>Flush position of a running primary: no crash takes the WAL before it away.</summary>
+    /// <summary>Flush position of a running primary. WAL before it survives a crash.</summary>
     public Lsn? FlushLsn { get; init; }
 
     /// <summary>True when the server answers the agent with an error, such as a refused login: it may be serving other clients.</summary>
@@ -114,7 +113,6 @@ internal sealed partial record PostgresStatus
     /// <summary>server_version; from PG_VERSION when down.</summary>
     public string? ServerVersion { get; init; }
 
-    /// <summary>What its data directory holds.</summary>
     public DataDirectoryState Data { get; init; }
 
     /// <summary>System identifier of the data directory.</summary>
@@ -123,20 +121,16 @@ internal sealed partial record PostgresStatus
     /// <summary>synchronous_standby_names as this server has it.</summary>
     public string SynchronousStandbyNames { get; init; } = "";
 
-    /// <summary>Who streams from this server.</summary>
+    /// <summary>The rows of pg_stat_replication.</summary>
     public IReadOnlyList<ReplicationPeer> Standbys { get; init; } = [];
 
     /// <summary>Replication slots of this server.</summary>
     public IReadOnlyList<ReplicationSlot> Slots { get; init; } = [];
 
-    /// <summary>
-    /// The settings by which logical slots go along with a failover, as this server has them; without those that its version does not know.
-    /// </summary>
+    /// <summary>The settings for the failover of logical slots, except those that the server's version lacks.</summary>
     public IReadOnlyDictionary<string, string> ReplicationSettings { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>
-    /// Databases whose text was sorted by another version of the system's collations than this host has: their indexes may be wrong here.
-    /// </summary>
+    /// <summary>Databases whose collation version differs from this host's. Their indexes may be corrupt here.</summary>
     public IReadOnlyList<string> OtherCollations { get; init; } = [];
 
     /// <summary>max_slot_wal_keep_size in MiB; -1 when slots may keep WAL until the disk is full, null when unknown.</summary>
@@ -151,7 +145,7 @@ internal sealed partial record PostgresStatus
     /// </summary>
     public IReadOnlyDictionary<string, long> HotStandbyLimits { get; init; } = new Dictionary<string, long>();
 
-    /// <summary>Why this node could not be copied anew by its agent; null when nothing is known against it.</summary>
+    /// <summary>Why the agent could not reinitialize this node; null if no reason is known.</summary>
     public string? CopyObstacle { get; init; }
 
     /// <summary>WAL segments that wait for archive_command; 0 when archiving is off.</summary>
@@ -169,7 +163,7 @@ internal sealed partial record PostgresStatus
     /// </summary>
     public IReadOnlyList<string>? DurabilityGaps { get; init; }
 
-    /// <summary>What the state was concluded from.</summary>
+    /// <summary>The evidence for the state.</summary>
     public string Evidence { get; init; } = "";
 }
 
@@ -181,13 +175,11 @@ internal sealed record LoginFault(string Error, bool AffectsAll);
 /// <param name="Name">application_name: the standby node's name.</param>
 /// <param name="State">streaming, catchup, startup, backup.</param>
 /// <param name="SyncState">Its part in synchronous replication.</param>
-/// <param name="SentLsn">Sent.</param>
 /// <param name="FlushLsn">Flushed by the standby.</param>
 /// <param name="ReplayLsn">Replayed by the standby.</param>
 internal sealed record ReplicationPeer(string Name, string State, SyncState SyncState, Lsn? SentLsn, Lsn? FlushLsn, Lsn? ReplayLsn);
 
 /// <summary>A setting that waits for a restart.</summary>
-/// <param name="Name">The setting.</param>
 /// <param name="Value">Its value now.</param>
 /// <param name="NewValue">Its value after the restart, as it is written in the configuration; null when the server did not say.</param>
 internal sealed record PendingSetting(string Name, string Value, string? NewValue)

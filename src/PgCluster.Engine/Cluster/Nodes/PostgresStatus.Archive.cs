@@ -1,6 +1,5 @@
 namespace PgCluster.Engine.Cluster;
 
-/// <content>The WAL archive.</content>
 internal sealed partial record PostgresStatus
 {
     /// <summary>Null when archive_mode is off, the server does not answer, or its agent is too old to report it.</summary>

@@ -2,12 +2,10 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>A node and the server it is to follow, seen one right after the other.</summary>
-/// <param name="Node">The node that wants to come back.</param>
-/// <param name="Upstream">The server to stream from.</param>
+/// <summary>The states of a node and its upstream, read in immediate succession.</summary>
 internal sealed record RejoinSituation(RejoinNode Node, RejoinUpstream Upstream) : IJsonRecord;
 
-/// <summary>What is known of the node that wants to come back.</summary>
+/// <summary>The state of the node that rejoins.</summary>
 internal sealed record RejoinNode
 {
     /// <summary>False when there is no data directory that PostgreSQL could start from.</summary>
@@ -22,24 +20,22 @@ internal sealed record RejoinNode
     /// <summary>True while its server runs.</summary>
     public bool Running { get; init; }
 
-    /// <summary>What it runs as, or would start as.</summary>
+    /// <summary>Its current role, or the role in which it would start.</summary>
     public NodeRole Role { get; init; }
 
-    /// <summary>True when it was shut down in an orderly way.</summary>
+    /// <summary>True after a clean shutdown.</summary>
     public bool CleanShutdown { get; init; }
 
-    /// <summary>The timelines its WAL went through.</summary>
     public TimelineHistory History { get; init; } = new(1, []);
 
-    /// <summary>Where its latest checkpoint begins: its WAL goes at least that far.</summary>
+    /// <summary>The start of its latest checkpoint, which is a lower bound for the end of its WAL.</summary>
     public Lsn Checkpoint { get; init; }
 
     /// <summary>Where its own WAL ends, received but not replayed WAL included; null when that could not be found out.</summary>
     public Lsn? WalEnd { get; init; }
 
     /// <summary>
-    /// Where the WAL begins that only its upstream can give it; null when it streams, has an archive to get WAL from (restore_command), or
-    /// nobody can say.
+    /// The start of the WAL that only its upstream can supply; null if it streams, has a restore_command, or this is unknown.
     /// </summary>
     public Lsn? NextWal { get; init; }
 
@@ -51,44 +47,42 @@ internal sealed record RejoinNode
     /// <summary>wal_log_hints or data checksums are on, one of which pg_rewind needs.</summary>
     public bool CanBeRewound { get; init; }
 
-    /// <summary>Why no copy can take the place of its data directory; null when one can, or an agent before this version answers.</summary>
+    /// <summary>Why a base backup cannot replace its data directory; null when it can, and from an older agent.</summary>
     public string? CopyObstacle { get; init; }
 
-    /// <summary>An earlier rewind of this directory did not come to its end: it must not be started as it is.</summary>
+    /// <summary>True after an interrupted rewind. The server must not be started in this state.</summary>
     public bool HalfRewound { get; init; }
 
     /// <summary>True when a restore in place has taken its relation files.</summary>
     public bool IsEmptied { get; init; }
 }
 
-/// <summary>What is known of the server to stream from.</summary>
-/// <param name="SystemIdentifier">Its system identifier.</param>
-/// <param name="History">The timelines its WAL went through.</param>
-/// <param name="Position">Where its WAL ended when it was asked, after the other node was looked at.</param>
+/// <summary>The state of the server to stream from.</summary>
+/// <param name="Position">The end of its WAL, read after the state of the rejoining node.</param>
 internal sealed record RejoinUpstream(string Name, string SystemIdentifier, TimelineHistory History, Lsn Position)
 {
-    /// <summary>Where the oldest WAL begins that it still has; null when that is not known.</summary>
+    /// <summary>The start of its oldest retained WAL; null when unknown.</summary>
     public Lsn? OldestWal { get; init; }
 
     /// <summary>full_page_writes: pg_rewind refuses to copy from a server without it.</summary>
     public bool FullPageWrites { get; init; } = true;
 
-    /// <summary>Why an agent cannot copy it; null when it can, or an agent before this version answers.</summary>
+    /// <summary>Why an agent cannot take a base backup of it; null when it can, and from an older agent.</summary>
     public string? CopyObstacle { get; init; }
 }
 
-/// <summary>What may be done to bring a node back.</summary>
+/// <summary>The methods that a rejoin may use.</summary>
 internal sealed record RejoinOptions
 {
     /// <summary>pg_rewind may be used.</summary>
     public bool AllowRewind { get; init; } = true;
 
-    /// <summary>A new base backup may replace the data directory, when nothing less helps.</summary>
+    /// <summary>A base backup may replace the data directory as a last resort.</summary>
     public bool AllowClone { get; init; } = true;
 
-    /// <summary>A person asked for a new base backup whatever is there, a data directory of another cluster included.</summary>
+    /// <summary>An operator requested a base backup unconditionally, even over another cluster's data directory.</summary>
     public bool CloneAnyway { get; init; }
 
-    /// <summary>What would be discarded is kept beside the data directory.</summary>
+    /// <summary>Data that would be discarded is kept beside the data directory.</summary>
     public bool KeepCopy { get; init; }
 }

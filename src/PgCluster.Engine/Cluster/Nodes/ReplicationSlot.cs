@@ -4,9 +4,7 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="Name">slot_name.</param>
 /// <param name="Logical">True for a logical slot.</param>
 /// <param name="Active">In use now.</param>
-/// <param name="Synced">
-/// From PostgreSQL 17 on. Of a primary: marked, so that standbys copy it. Of a standby: a copy that is complete.
-/// </param>
+/// <param name="Synced">PostgreSQL 17 or later. On a primary, a failover slot. On a standby, a fully synchronized slot.</param>
 internal sealed record ReplicationSlot(string Name, bool Logical, bool Active, bool Synced)
 {
     /// <summary>The oldest WAL it keeps; null when it keeps none, or lost it to max_slot_wal_keep_size.</summary>

@@ -3,10 +3,12 @@ namespace PgCluster.Engine.Cluster;
 /// <summary>How to stop a server: pg_ctl's modes without smart, which waits for clients for ever.</summary>
 internal enum ShutdownMode
 {
-    /// <summary>Ends sessions, writes the shutdown checkpoint, waits until standbys have it. It does not wait for the archiver.</summary>
+    /// <summary>
+    /// Terminates sessions, and waits until the standbys have the shutdown checkpoint. It does not wait for the archiver.
+    /// </summary>
     Fast = 0,
 
-    /// <summary>Ends at once; the next start recovers.</summary>
+    /// <summary>Stops at once. The next start performs crash recovery.</summary>
     Immediate,
 
     /// <summary>
@@ -21,26 +23,22 @@ internal enum ShutdownMode
 
 /// <summary>Where a standby streams from.</summary>
 /// <param name="Name">The upstream node's name.</param>
-/// <param name="Host">Its host.</param>
-/// <param name="Port">Its port.</param>
-/// <param name="Slot">
-/// Physical slot to stream through (primary_slot_name), which has to be there; empty for none, null to leave the setting as it is.
-/// </param>
+/// <param name="Slot">An existing physical slot for primary_slot_name; empty for none, null to keep the setting.</param>
 internal sealed record UpstreamAddress(string Name, string Host, int Port, string? Slot = null);
 
-/// <summary>A standby that was taken off its upstream.</summary>
+/// <summary>A standby that was disconnected from its upstream.</summary>
 /// <param name="Timeline">Timeline it received last.</param>
-/// <param name="ReceivedLsn">Where what it has on disk ends: nothing beyond was or will be acknowledged by it.</param>
-/// <param name="ReplayedLsn">Where its replay stood at that moment. Replay continues, and a promotion waits for its end.</param>
+/// <param name="ReceivedLsn">The end of its flushed WAL. It has acknowledged nothing beyond, and will not.</param>
+/// <param name="ReplayedLsn">Its replay position at that moment. Replay continues, and a promotion waits for its end.</param>
 internal sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn)
 {
     /// <summary>True if its startup process hangs. Its WAL counts in an election, but it cannot be promoted.</summary>
     public bool IsStalled { get; init; }
 }
 
-/// <summary>What a rewind or a clone did.</summary>
-/// <param name="Changed">False when pg_rewind found nothing to take back.</param>
-/// <param name="KeptDirectory">Where what was discarded lies now; null when nothing was kept.</param>
+/// <summary>The result of a rewind or a base backup.</summary>
+/// <param name="Changed">False when pg_rewind found that no rewind was required.</param>
+/// <param name="KeptDirectory">The directory with the discarded data; null when nothing was kept.</param>
 internal sealed record RejoinResult(bool Changed, string? KeptDirectory);
 
 /// <summary>What pg_control says after a stop.</summary>

@@ -17,7 +17,6 @@ internal enum ServerAnswer
 }
 
 /// <summary>One probe of one server.</summary>
-/// <param name="Answer">The result.</param>
 /// <param name="StartedAt">When the probe was sent, by the caller's monotonic clock.</param>
 /// <param name="EndedAt">When the probe returned or timed out.</param>
 /// <param name="Timeline">The server's timeline; 0 unless it accepts writes.</param>

@@ -4,11 +4,11 @@ namespace PgCluster.Engine.Cluster;
 internal static class ServiceUnit
 {
     /// <summary>
-    /// The unit that keeps a server, where the agent runs in another one: systemd takes the server's end for the unit's, and what it runs
-    /// then meets the server that the agent has started since. Null when there is none.
+    /// The server's unit if it differs from the agent's; otherwise null. When the server exits, systemd runs that unit's stop commands,
+    /// which would affect a server that the agent has started since.
     /// </summary>
     /// <param name="server">The postmaster's cgroups; null when they cannot be read.</param>
-    /// <param name="agent">The agent's.</param>
+    /// <param name="agent">The agent's cgroups.</param>
     public static string? OfAnother(string? server, string? agent) => Of(server) is { } unit && unit != Of(agent) ? unit : null;
 
     private static string? Of(string? cgroups) => (cgroups ?? "").Split('\n')

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace PgCluster.Engine.Cluster;
 
-/// <summary>The line of timelines that led to a server's own.</summary>
+/// <summary>A server's timeline and its ancestors.</summary>
 /// <param name="Timeline">The timeline the server is on.</param>
 /// <param name="Switches">Its ancestors, oldest first, each with its end.</param>
 internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch> Switches)
@@ -10,7 +10,7 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
     /// <summary>Name of its file in pg_wal. Timeline 1 has none.</summary>
     public static string FileName(int timeline) => string.Create(CultureInfo.InvariantCulture, $"{timeline:X8}.history");
 
-    /// <summary>Reads a history file: parent timeline, switch position and reason, separated by tabs; lines with # say nothing.</summary>
+    /// <summary>Parses a history file: parent timeline, switch position and reason, separated by tabs. Comments are skipped.</summary>
     /// <exception cref="FormatException">A line is not of that form.</exception>
     public static TimelineHistory Parse(int timeline, string text)
     {
@@ -54,7 +54,7 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
         ? new(timeline, [.. Switches.TakeWhile(ended => ended.Timeline != timeline)])
         : null;
 
-    /// <summary>Where a timeline of this line begins.</summary>
+    /// <summary>The start of a timeline in this history.</summary>
     public Lsn BeginOf(int timeline)
     {
         var begin = Lsn.Zero;
@@ -71,7 +71,7 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
         return begin;
     }
 
-    /// <summary>Where this line and another part; null when they have nothing in common.</summary>
+    /// <summary>Where two histories diverge; null when they have nothing in common.</summary>
     public TimelineFork? ForkFrom(TimelineHistory other)
     {
         TimelineFork? fork = null;
@@ -81,7 +81,7 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
             fork = new TimelineFork(timeline, Earlier(end, otherEnd));
             if (end != otherEnd)
             {
-                // The next timelines may have the same number and are still two: each of two servers was promoted without the other.
+                // The next timelines differ even if their numbers are equal, because the servers were promoted independently.
                 break;
             }
         }
@@ -98,11 +98,10 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
 }
 
 /// <summary>Where a timeline ended: one line of a history file.</summary>
-/// <param name="Timeline">The timeline that ended.</param>
 /// <param name="Lsn">The first position that belongs to the next one.</param>
 internal sealed record TimelineSwitch(int Timeline, Lsn Lsn);
 
 /// <summary>How far two servers have the same WAL.</summary>
 /// <param name="Timeline">The last timeline they have in common.</param>
-/// <param name="Lsn">Where they part; null when both are still on that timeline, so that only one can be ahead of the other.</param>
+/// <param name="Lsn">Where they diverge; null when both are still on that timeline, so that one is at most ahead of the other.</param>
 internal sealed record TimelineFork(int Timeline, Lsn? Lsn);

@@ -3,31 +3,31 @@ namespace PgCluster.Engine.Cluster;
 /// <summary>What an agent sees of Pacemaker at one moment; part of its report.</summary>
 internal sealed record PacemakerReport : IManagerReport
 {
-    /// <summary>Why Pacemaker could not be asked, or is not to be believed; null when neither.</summary>
+    /// <summary>Why Pacemaker's state is unavailable or unreliable; otherwise null.</summary>
     public string? Error { get; init; }
 
-    /// <summary>Whether the partition of this node may decide anything.</summary>
+    /// <summary>Whether this node's partition has quorum.</summary>
     public bool HasQuorum { get; init; }
 
-    /// <summary>Whether Pacemaker leaves all resources alone.</summary>
+    /// <summary>Whether Pacemaker is in maintenance mode.</summary>
     public bool InMaintenance { get; init; }
 
     /// <summary>Whether a node that is lost is fenced before its resources start elsewhere.</summary>
     public bool Fences { get; init; }
 
-    /// <summary>What a side without quorum does with its resources: stop, demote, freeze, ignore, suicide.</summary>
+    /// <summary>no-quorum-policy: stop, demote, freeze, ignore or suicide.</summary>
     public string QuorumPolicy { get; init; } = "stop";
 
-    /// <summary>The primitive that is PostgreSQL; empty when that is not known.</summary>
+    /// <summary>The PostgreSQL primitive; empty when unknown.</summary>
     public string Resource { get; init; } = "";
 
-    /// <summary>The clone around it: what is moved; empty when that is not known.</summary>
+    /// <summary>The clone resource that contains the primitive, and that a failover moves; empty when unknown.</summary>
     public string Group { get; init; } = "";
 
     /// <summary>The node that Pacemaker has as the primary; null when none.</summary>
     public string? Primary { get; init; }
 
-    /// <summary>Whether commits are to wait for a standby, so that there should be one that Pacemaker may promote.</summary>
+    /// <summary>Whether replication is synchronous, in which case Pacemaker should have a standby to promote.</summary>
     public bool IsSynchronous { get; init; }
 
     /// <summary>The node that Pacemaker may promote; null when none.</summary>
@@ -36,10 +36,10 @@ internal sealed record PacemakerReport : IManagerReport
     /// <summary>The nodes in Pacemaker's order; none when the roles are not known.</summary>
     public IReadOnlyList<PacemakerMember> Members { get; init; } = [];
 
-    /// <summary>Ids of the constraints that moving PostgreSQL by hand has left.</summary>
+    /// <summary>Ids of the constraints left by manual moves of PostgreSQL.</summary>
     public IReadOnlyList<string> Moves { get; init; } = [];
 
-    /// <summary>The constraints that moving something else by hand has left.</summary>
+    /// <summary>The constraints left by manual moves of other resources.</summary>
     public IReadOnlyList<CibConstraint> OtherMoves { get; init; } = [];
 
     /// <summary>Whether the lock file of an old primary keeps the server of the agent's node from being started.</summary>
@@ -56,20 +56,18 @@ internal sealed record PacemakerReport : IManagerReport
 
 /// <summary>A node in a <see cref="PacemakerReport"/>.</summary>
 /// <param name="IsOnline">Whether it is a member now and its controller answers.</param>
-/// <param name="InStandby">Whether it was told to run nothing.</param>
-/// <param name="Role">What Pacemaker has its server for.</param>
-/// <param name="SyncState">How its server takes part in synchronous replication, as Pacemaker has it.</param>
-/// <param name="Failures">How often its server failed, by what it did.</param>
-/// <param name="Evidence">What this is judged by, in the words of the resource agent.</param>
+/// <param name="InStandby">Whether it is in Pacemaker's standby mode, and runs no resources.</param>
+/// <param name="Role">Its server's role according to Pacemaker.</param>
+/// <param name="SyncState">Its server's synchronous state according to Pacemaker.</param>
+/// <param name="Failures">Its server's fail counts, by operation.</param>
+/// <param name="Evidence">The resource agent's values from which the state is derived.</param>
 internal sealed record PacemakerMember(
     string Name, bool IsOnline, bool InStandby, NodeRole Role, SyncState SyncState, IReadOnlyDictionary<string, int> Failures,
     string Evidence)
 {
-    /// <summary>The condition its server is in, as Pacemaker has it.</summary>
+    /// <summary>Its server's state according to Pacemaker.</summary>
     public NodeState State { get; init; }
 }
 
-/// <summary>Where a resource has to be, or must not be.</summary>
-/// <param name="Id">Its id.</param>
-/// <param name="Resource">What it is about.</param>
+/// <summary>A location constraint.</summary>
 internal sealed record CibConstraint(string Id, string Resource);

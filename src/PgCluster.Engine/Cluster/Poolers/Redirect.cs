@@ -69,7 +69,6 @@ internal sealed record Redirect(Guid RunId, RedirectState State, string Host, in
     public override string ToString() => $"{new PrimaryAddress(Host, Port).ToHostAndPort()}/{Database}";
 }
 
-/// <summary>The state of a redirect.</summary>
 internal enum RedirectState
 {
     /// <summary>Announced. The proxies test it in a dry run, and the poolers keep their current target.</summary>

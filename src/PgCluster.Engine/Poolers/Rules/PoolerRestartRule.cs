@@ -203,7 +203,6 @@ internal sealed record PoolerSnapshot
 }
 
 /// <summary>A PgBouncer process as the operating system shows it.</summary>
-/// <param name="Pid">The process id.</param>
 /// <param name="Program">The path of the executable; empty when unknown.</param>
 /// <param name="Arguments">The arguments, without the program name.</param>
 /// <param name="UserId">The user that the process runs as.</param>

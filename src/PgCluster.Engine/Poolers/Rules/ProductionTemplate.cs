@@ -23,7 +23,6 @@ internal static class ProductionTemplate
     /// <summary>The file that a template includes so that its pooler follows the roles and access rules of the primary.</summary>
     public static string LoginsFile(PoolerConfig pooler) => pooler.ConfigFile + ".logins";
 
-    /// <summary>The template's text.</summary>
     /// <param name="config">The configuration as loaded on the pooler's host, so that its paths are absolute.</param>
     /// <param name="pooler">One of its poolers.</param>
     /// <param name="version">

@@ -93,8 +93,6 @@ internal static class RestartRule
 }
 
 /// <summary>The facts about a node that determine the order of restarts.</summary>
-/// <param name="IsPrimary">True for the primary.</param>
-/// <param name="IsSynchronous">True for a synchronous standby.</param>
 /// <param name="Limits">Its <see cref="PostgresStatus.HotStandbyLimits"/>.</param>
 /// <param name="Pending">Its settings that are pending a restart.</param>
 internal sealed record RestartNode(

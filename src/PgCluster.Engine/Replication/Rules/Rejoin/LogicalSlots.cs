@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace PgCluster.Engine.Replication;
 
 /// <summary>
-/// Which logical slots go along with the primary's role. From PostgreSQL 17 on a standby copies those that are marked, and the agents see
-/// to all that it needs for it; before, they are lost.
+/// Preserves logical slots across a failover. From PostgreSQL 17 on, standbys synchronize failover slots, and the agents apply the required
+/// settings. Earlier versions lose the slots.
 /// </summary>
 internal static partial class LogicalSlots
 {
@@ -19,7 +19,7 @@ internal static partial class LogicalSlots
     private const string WaitedFor = "synchronized_standby_slots";
 
     /// <summary>The settings that this server lacks; empty when there is nothing to do.</summary>
-    /// <param name="leaderSlots">The leader's slots; null when this server leads.</param>
+    /// <param name="leaderSlots">The leader's slots; null when this server is the leader.</param>
     /// <param name="cascades">True for a cascading standby. PostgreSQL synchronizes slots only from the primary.</param>
     public static IReadOnlyDictionary<string, string> MissingSettings(
         ClusterConfig config, PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, bool cascades = false)
@@ -61,14 +61,14 @@ internal static partial class LogicalSlots
     }
 
     /// <summary>
-    /// The leader's slots that no standby would copy yet. Those of a table's first copy are left alone: it would begin anew.
+    /// The leader's logical slots without failover enabled. Table synchronization slots are skipped, because their copy would restart.
     /// </summary>
     public static IEnumerable<string> Unmarked(ClusterConfig config, PostgresStatus leader) =>
         AreKept(config, leader)
             ? leader.Slots.Where(s => s is { Logical: true, Synced: false } && !TableCopy().IsMatch(s.Name)).Select(s => s.Name)
             : [];
 
-    /// <summary>The primary's logical slots that would not be there if this server led.</summary>
+    /// <summary>The primary's logical slots that would be lost if <paramref name="next"/> were promoted.</summary>
     public static IReadOnlyList<string> LostWith(PostgresStatus primary, PostgresStatus? next)
     {
         var copied = next?.Slots.Where(s => s is { Logical: true, Synced: true }).Select(s => s.Name).ToHashSet(StringComparer.Ordinal)

@@ -1,20 +1,17 @@
 namespace PgCluster.Engine.Replication;
 
-/// <summary>What the holder of the lock lets an agent do to its node: no more than the plan that a person has seen.</summary>
-/// <param name="Planned">What the plan came to: what needs more than that is refused.</param>
-/// <param name="DiscardedBytes">Most WAL that may be discarded; null when nobody could say.</param>
-/// <param name="KeepCopy">Keep what is discarded.</param>
+/// <summary>Limits an agent's rejoin to the plan that the operator who holds the cluster lock has seen.</summary>
+/// <param name="Planned">The planned method. A more invasive one is refused.</param>
+/// <param name="DiscardedBytes">The most WAL that may be discarded; null when unknown.</param>
+/// <param name="KeepCopy">True to keep the discarded data beside the data directory.</param>
 internal sealed record RejoinOrder(RepairMethod Request, RejoinMethod Planned, long? DiscardedBytes, bool KeepCopy)
 {
-    /// <summary>
-    /// What was asked for, as the policy has it. A person who asks outranks [rejoin], which is about what agents do unasked.
-    /// </summary>
+    /// <summary>The options of the request. They override [rejoin], which applies only to automatic rejoins.</summary>
     public RejoinOptions Options => OptionsOf(Request, KeepCopy);
 
-    /// <summary>True when a new copy may follow a rewind that did not help.</summary>
+    /// <summary>True when a base backup may follow a failed rewind.</summary>
     public bool MayClone => Request is RepairMethod.Auto or RepairMethod.Clone;
 
-    /// <summary>The options of a request.</summary>
     public static RejoinOptions OptionsOf(RepairMethod request, bool keepCopy) => new()
     {
         AllowRewind = request is RepairMethod.Auto or RepairMethod.Rewind,
@@ -23,7 +20,7 @@ internal sealed record RejoinOrder(RepairMethod Request, RejoinMethod Planned, l
         KeepCopy = keepCopy,
     };
 
-    /// <summary>Why this plan is more than what was ordered; null when it is not.</summary>
+    /// <summary>Why this plan exceeds the order; null when it does not.</summary>
     public string? Against(RejoinPlan plan) =>
         plan.Method == RejoinMethod.Impossible ? plan.Why
             : plan.Method > Planned ? $"the node now needs method {plan.Method}, but {Planned} was planned: {plan.Why}"
@@ -32,12 +29,12 @@ internal sealed record RejoinOrder(RepairMethod Request, RejoinMethod Planned, l
             : null;
 }
 
-/// <summary>What a node's agent found when it was asked how its node could come back.</summary>
-/// <param name="Situation">What <see cref="RejoinRule"/> decides by.</param>
-/// <param name="CopyBytes">Bytes that a new copy would bring over; null when the upstream did not say.</param>
+/// <summary>An agent's findings on how its node could rejoin.</summary>
+/// <param name="Situation">The input of <see cref="RejoinRule"/>.</param>
+/// <param name="CopyBytes">The size of a base backup; null when the upstream did not report it.</param>
 internal sealed record RejoinInspection(RejoinSituation Situation, long? CopyBytes);
 
-/// <summary>How a node was brought back.</summary>
-/// <param name="Method">What was done in the end: a rewind that did not help may have become a new copy.</param>
-/// <param name="KeptDirectory">Where what was discarded lies now; null when nothing was kept.</param>
+/// <summary>The result of a rejoin.</summary>
+/// <param name="Method">The method finally used. A failed rewind may have fallen back to a base backup.</param>
+/// <param name="KeptDirectory">The directory with the discarded data; null when nothing was kept.</param>
 internal sealed record RejoinOutcome(RejoinMethod Method, string? KeptDirectory);

@@ -3,9 +3,9 @@ using System.Globalization;
 namespace PgCluster.Engine.Replication;
 
 /// <summary>
-/// The rule by which a node comes back as a standby: follow when everything it has is part of the upstream's history, else take back what
-/// is not (pg_rewind), else start from a new copy; that also where the upstream no longer has the WAL it needs next. WAL that only this
-/// node has is never silently kept: a standby that replays it can never stream again.
+/// Decides how a node rejoins as a standby. It follows directly if all its WAL is in the upstream's history, and otherwise needs pg_rewind.
+/// It needs a base backup if a rewind is impossible, or the upstream has removed the WAL that it needs next. Diverged WAL is never silently
+/// kept, because a standby that replays it can never stream again.
 /// </summary>
 internal static class RejoinRule
 {
@@ -19,12 +19,10 @@ internal static class RejoinRule
     }
 
     /// <summary>
-    /// The same for an agent that acts without an operator. It discards only WAL that a promotion has given up. WAL of the leader's own
-    /// timeline, or of a later one that the leader does not know, is what the leader has lost, and this node may have the only copy.
+    /// Decides an automatic rejoin, which discards only WAL that a promotion has abandoned. Extra WAL on the leader's own timeline, or on a
+    /// later one unknown to the leader, was lost by the leader, and this node may have the only copy.
     /// </summary>
-    /// <param name="replacedTimeline">
-    /// The highest timeline that is known to have been given up, beside those before the leader's own.
-    /// </param>
+    /// <param name="replacedTimeline">The highest timeline known to be abandoned, besides those before the leader's own.</param>
     /// <param name="hasRewrittenWal">True when the node has written WAL at positions where the leader has other WAL.</param>
     public static RejoinPlan DecideForAgent(RejoinSituation situation, RejoinOptions options, int replacedTimeline, bool hasRewrittenWal)
     {
@@ -117,7 +115,7 @@ internal static class RejoinRule
         };
     }
 
-    /// <summary>Whether the node's WAL is in the way: what would have to be done if everything were allowed and possible.</summary>
+    /// <summary>The method that the node's WAL requires, regardless of which methods are allowed or possible.</summary>
     private static RejoinPlan Compare(RejoinNode node, RejoinUpstream upstream)
     {
         if (node.IsEmptied)
@@ -139,11 +137,10 @@ internal static class RejoinRule
                     $"its timeline {own.Timeline} and timeline {upstream.History.Timeline} of {upstream.Name} have no common ancestor"));
         }
 
-        // An upstream that never left the timeline they parted on may be behind that point: then the position is what they share.
+        // An upstream that is still on the common timeline may not have reached the fork. The shared WAL then ends at its position.
         var limit = fork.Lsn is { } left && left < upstream.Position ? left : upstream.Position;
 
-        // pg_rewind takes two servers on timelines of one number for the same line, whatever their history says, and a source for complete
-        // up to the fork, whatever its position says.
+        // pg_rewind assumes that equal timeline numbers mean the same history, and that the source has all WAL up to the fork.
         var beyond = own.Timeline == upstream.History.Timeline || upstream.Position < fork.Lsn ? RejoinMethod.Clone : RejoinMethod.Rewind;
         var loss = new RejoinPlan(
             beyond, "", fork.Lsn, own.Timeline, node.WalEnd is { } end ? limit.BytesBehind(end) : null,
@@ -201,17 +198,14 @@ internal static class RejoinRule
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }
 
-/// <summary>How a node comes back, and what that costs.</summary>
-/// <param name="Method">What to do.</param>
-/// <param name="Why">Why that, in a sentence.</param>
-/// <param name="Fork">
-/// Where its WAL and that of the server it is to follow part; null when both are on the same timeline, or nothing is known.
-/// </param>
+/// <summary>How a node rejoins, and which WAL it loses.</summary>
+/// <param name="Why">The reason for the method.</param>
+/// <param name="Fork">Where its WAL diverges from the upstream's; null when both are on the same timeline, or it is unknown.</param>
 /// <param name="DiscardedTimeline">Timeline of the WAL that would be lost; null when none would be, or nothing is known.</param>
 /// <param name="DiscardedBytes">How many bytes of WAL would be lost: 0 for none, null when unknown.</param>
 /// <param name="DiscardedFrom">Where the WAL that would be lost begins; null when none would be, or unknown.</param>
 /// <param name="DiscardedTo">Where it ends.</param>
-/// <param name="KeepCopy">True when what is lost is to be kept beside the data directory.</param>
+/// <param name="KeepCopy">True to keep the discarded data beside the data directory.</param>
 internal sealed record RejoinPlan(
     RejoinMethod Method, string Why, Lsn? Fork = null, int? DiscardedTimeline = null, long? DiscardedBytes = null,
     Lsn? DiscardedFrom = null, Lsn? DiscardedTo = null, bool KeepCopy = false);
@@ -219,15 +213,15 @@ internal sealed record RejoinPlan(
 /// <summary>How a node becomes a standby again.</summary>
 internal enum RejoinMethod
 {
-    /// <summary>Not at all, as things are.</summary>
+    /// <summary>The node cannot rejoin in its current state.</summary>
     Impossible = 0,
 
-    /// <summary>It only follows: nothing of its WAL is in the way.</summary>
+    /// <summary>Its WAL has not diverged, so it only needs to stream.</summary>
     Follow,
 
-    /// <summary>pg_rewind takes back what only this node has.</summary>
+    /// <summary>pg_rewind discards the changes that only this node has.</summary>
     Rewind,
 
-    /// <summary>A new base backup takes the place of its data directory.</summary>
+    /// <summary>A base backup replaces its data directory.</summary>
     Clone,
 }

@@ -1,13 +1,11 @@
 namespace PgCluster.Engine.Replication;
 
 /// <summary>One change of a physical replication slot. A slot that is in use is never changed.</summary>
-/// <param name="Slot">The slot's name.</param>
 internal abstract record SlotChange(string Slot)
 {
     /// <summary>Creates the slot, which retains WAL at once.</summary>
     public sealed record Create(string Slot) : SlotChange(Slot);
 
-    /// <summary>Drops the slot.</summary>
     public sealed record Drop(string Slot) : SlotChange(Slot);
 
     /// <summary>Advances the slot to <paramref name="To"/>, or as far as the server has WAL.</summary>

@@ -4,11 +4,10 @@ namespace PgCluster.Engine.Replication;
 internal static class SlotRule
 {
     /// <summary>
-    /// The nodes for which this server keeps WAL: every other one. A leader leaves out who does not stream and would make it keep more than
-    /// the limit, until he streams again: a disk that is full is worse than a new copy.
+    /// The other nodes for which this server retains WAL. A primary omits a disconnected node that exceeds rejoin.slot_wal_limit until it
+    /// streams again, because a full disk is worse than a base backup.
     /// </summary>
-    /// <param name="server">Its server.</param>
-    /// <param name="givenUp">Who was left out before.</param>
+    /// <param name="givenUp">The nodes that were omitted before.</param>
     public static IReadOnlyList<string> Kept(ClusterConfig config, string self, PostgresStatus server, IReadOnlySet<string> givenUp)
     {
         return !config.Rejoin.Slots ? [] : [.. config.Nodes.Select(n => n.Name).Where(n => n != self && !IsTooFarBehind(n))];
@@ -37,8 +36,8 @@ internal static class SlotRule
     }
 
     /// <summary>
-    /// The slot of the leader that <paramref name="self"/> is to stream through, when the leader keeps one for it; empty for none, for a
-    /// slot that is not there ends streaming. Null, for no change, while the standby uses an operator's slot that the leader has too.
+    /// The leader's slot for <paramref name="self"/>; empty if it has none, because naming a missing slot stops streaming. Null, for no
+    /// change, while the standby uses an operator's slot, unless the leader lacks that slot and has PgCluster's.
     /// </summary>
     public static string? ToStreamThrough(
         ClusterConfig config, string self, PostgresStatus server, IReadOnlyList<ReplicationSlot> leaderSlots)
@@ -76,6 +75,6 @@ internal static class SlotRule
            select report.Name,
     ];
 
-    /// <summary>True when the standby streams through a slot that is none of ours.</summary>
+    /// <summary>True when the standby streams through a slot that is not PgCluster's.</summary>
     public static bool HasForeignSlot(PostgresStatus server) => server.UpstreamSlot is { Length: > 0 } present && !SlotName.IsOurs(present);
 }

@@ -1,12 +1,12 @@
 namespace PgCluster.Engine.Replication;
 
 /// <summary>
-/// Names of racks, zones and sites. People write them in files, commands and lists, on several machines: <c>rack1</c> and <c>Rack1</c> are
-/// one place, and taking them for two would call a commit safe that one power cut loses. Blanks around a name are gone before it gets here:
-/// <see cref="ClusterNode"/>, <see cref="RoleMember"/> and the node's configuration keep none.
+/// Names of racks, zones and sites. They compare without regard to case: treating <c>rack1</c> and <c>Rack1</c> as two domains would count
+/// a commit as safe that one power failure can lose. <see cref="ClusterNode"/>, <see cref="RoleMember"/> and the node's configuration have
+/// already trimmed the names.
 /// </summary>
 internal static class FailureDomain
 {
-    /// <summary>By this they are compared, everywhere.</summary>
+    /// <summary>The comparer for every comparison of failure domains.</summary>
     public static StringComparer Comparer { get; } = StringComparer.OrdinalIgnoreCase;
 }

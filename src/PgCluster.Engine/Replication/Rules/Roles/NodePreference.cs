@@ -3,15 +3,13 @@ using System.Globalization;
 namespace PgCluster.Engine.Replication;
 
 /// <summary>
-/// The order in which nodes are taken, for whatever they are taken: to lead, to be waited for, to follow. Most WAL, where that is at stake;
-/// then whom commits wait for; weight; the failure domain; what is left to replay; who streams already; the name, so that everybody who
-/// knows the same decides the same.
+/// Ranks nodes for promotion and for replication roles. The criteria are, in order: most WAL (where relevant), replay rank, synchronous
+/// state, weight, failure domain, replay lag, already streaming, and name, which makes the order deterministic.
 /// </summary>
 /// <remarks>
-/// The failure domain stands in one of two places. Where a set is chosen, spreading it is what the domain is for, and it goes before
-/// weight: <see cref="Spreading"/>. Where one node takes the place of another, another domain is a hint, and weight, which is the
-/// administrator's word on where the primary should be, goes before it: <see cref="InPlaceOf"/>. What is left to replay is less than
-/// either: within the limits that candidates have to keep it is the noise of the moment.
+/// When a set is chosen, the failure domain precedes the weight, to spread the set (<see cref="Spreading"/>). When one node replaces
+/// another, the weight comes first, because it states where the operator wants the primary (<see cref="InPlaceOf"/>). Replay lag ranks
+/// below both, because within the candidates' limits it is only noise.
 /// </remarks>
 internal sealed class NodePreference : IComparer<RankingKey>
 {
@@ -24,23 +22,22 @@ internal sealed class NodePreference : IComparer<RankingKey>
         _spreads = spreads;
     }
 
-    /// <summary>For one node of a set: a domain that is not covered yet goes before weight.</summary>
-    /// <param name="covered">The domains of those that are in the set.</param>
+    /// <summary>For adding a node to a set. An uncovered failure domain outranks the weight.</summary>
+    /// <param name="covered">The failure domains of the set's members.</param>
     public static NodePreference Spreading(params IEnumerable<string> covered) => new(covered, true);
 
-    /// <summary>For the one that takes a place: weight goes before another domain than that of the one before it.</summary>
-    /// <param name="domain">The failure domain of the one before; null when unknown.</param>
+    /// <summary>For replacing a node. The weight outranks a different failure domain.</summary>
+    /// <param name="domain">The replaced node's failure domain; null when unknown.</param>
     public static NodePreference InPlaceOf(string? domain) => new(domain is null ? [] : [domain], false);
 
-    /// <summary>True when a node of this domain does not share one that is covered. One without a domain shares none.</summary>
+    /// <summary>True when the domain is not covered. An empty domain never is.</summary>
     public bool IsElsewhere(string domain) => !_covered.Contains(domain);
 
     public int Compare(RankingKey x, RankingKey y) => Compare(Stand(x), Stand(y));
 
-    /// <summary>Merits with what the order would have to find out of them at each comparison.</summary>
+    /// <summary>Precomputes the domain lookup that each comparison would repeat.</summary>
     internal Standing Stand(RankingKey merits) => new(merits, IsElsewhere(merits.FailureDomain));
 
-    /// <summary>The order of two nodes.</summary>
     internal int Compare(Standing x, Standing y) => Decide(x, y, out _);
 
     /// <summary>Explains why one node ranks above another. In the text, "this node" is the second one.</summary>
@@ -134,7 +131,7 @@ internal sealed class NodePreference : IComparer<RankingKey>
         _ => 4,
     };
 
-    /// <summary>A node's merits, and whether its failure domain is another than those covered.</summary>
+    /// <summary>A node's ranking key, and whether its failure domain is uncovered.</summary>
     internal readonly record struct Standing(RankingKey Merits, bool IsElsewhere);
 
     private enum Criterion
@@ -149,26 +146,25 @@ internal sealed class NodePreference : IComparer<RankingKey>
     }
 }
 
-/// <summary>What the order of preference looks at. What is not at stake is left out, and is then equal for all.</summary>
+/// <summary>A node's ranking criteria. Irrelevant ones keep their default, and so are equal for all nodes.</summary>
 /// <param name="FailureDomain">Rack, zone or site; a node without one is a domain of its own.</param>
 /// <param name="Weight">The administrator's preference; higher is taken first.</param>
 internal readonly record struct RankingKey(string Name, string FailureDomain, int Weight)
 {
-    /// <summary>Timeline of its latest record, where WAL is at stake.</summary>
+    /// <summary>The timeline of its latest record, where WAL is a criterion.</summary>
     public int Timeline { get; init; }
 
-    /// <summary>What it has received, where WAL is at stake.</summary>
+    /// <summary>Its receive position, where WAL is a criterion.</summary>
     public Lsn Received { get; init; }
 
     /// <inheritdoc cref="Engine.Leadership.ElectionNode.ReplayRank"/>
     public int ReplayRank { get; init; }
 
-    /// <summary>How commits wait for it.</summary>
     public SyncState SyncState { get; init; }
 
-    /// <summary>Bytes it has left to replay; null when unknown or of no matter.</summary>
+    /// <summary>Bytes left to replay; null when unknown or irrelevant.</summary>
     public long? LagBytes { get; init; }
 
-    /// <summary>True when it streams already, where others would have to begin.</summary>
+    /// <summary>True when it is already streaming.</summary>
     public bool Streams { get; init; }
 }

@@ -1,14 +1,12 @@
 namespace PgCluster.Engine.Replication;
 
-/// <summary>Who counts as what, taken in one pass.</summary>
+/// <summary>Counts the members by role and failure domain, in one pass.</summary>
 internal sealed class RoleCount
 {
     private readonly Dictionary<string, int> _voterDomains = new(FailureDomain.Comparer);
     private readonly Dictionary<string, int> _standByDomains = new(FailureDomain.Comparer);
 
-    /// <summary>Counts.</summary>
-    /// <param name="members">The members.</param>
-    /// <param name="but">A member that is left out, because it hands over; null for none.</param>
+    /// <param name="but">A member to omit because it is being drained; null for none.</param>
     public RoleCount(IReadOnlyList<RoleMember> members, string? but = null)
     {
         foreach (var member in members)
@@ -31,38 +29,37 @@ internal sealed class RoleCount
         }
     }
 
-    /// <summary>Voters that are of use: online, and not barred.</summary>
+    /// <summary>The synchronous candidates that are online and eligible.</summary>
     public int Voters { get; }
 
     /// <summary>How many failure domains they are in.</summary>
     public int VoterDomains { get; }
 
-    /// <summary>Stand-bys that are online and in service.</summary>
+    /// <summary>The StandBy nodes that are online and in service.</summary>
     public int StandBys { get; }
 
-    /// <summary>The order for another voter.</summary>
+    /// <summary>The ranking for an additional synchronous candidate.</summary>
     public NodePreference VoterPreference => NodePreference.Spreading(_voterDomains.Keys);
 
-    /// <summary>The order for another non-voting standby.</summary>
+    /// <summary>The ranking for an additional StandBy.</summary>
     public NodePreference StandByPreference => NodePreference.Spreading(_standByDomains.Keys);
 
-    /// <summary>How many voters share a member's failure domain, itself among them.</summary>
+    /// <summary>The number of synchronous candidates in a member's failure domain, including itself.</summary>
     public int VotersBeside(RoleMember member) => Beside(_voterDomains, member);
 
-    /// <summary>How many non-voting standbys share a member's failure domain, itself among them.</summary>
+    /// <summary>The number of StandBy nodes in a member's failure domain, including itself.</summary>
     public int StandBysBeside(RoleMember member) => Beside(_standByDomains, member);
 
-    /// <summary>True when nothing but its health speaks against a member as a voter.</summary>
+    /// <summary>True when a member is eligible as a synchronous candidate, regardless of its health.</summary>
     public static bool MayVote(RoleMember member) => member is { NoFailover: false, NoSync: false, Suspended: null };
 
-    /// <summary>True for a voter that is of use. The primary is one whatever is said of it: it has every commit.</summary>
+    /// <summary>True for an online, eligible synchronous candidate. The primary is always eligible, because it has every commit.</summary>
     public static bool CountsAsVoter(RoleMember member) =>
         member is { Role: MemberRole.Voter, IsOnline: true } && (member.IsPrimary || MayVote(member));
 
-    /// <summary>True for a non-voting standby that is of use.</summary>
     public static bool CountsAsStandBy(RoleMember member) => member is { Role: MemberRole.StandBy, IsOnline: true, Suspended: null };
 
-    // A member without a domain shares none, and is one of its own.
+    // A member without a failure domain counts as a domain of its own.
     private static int Beside(Dictionary<string, int> domains, RoleMember member) =>
         member.FailureDomain.Length == 0 ? 1 : domains.GetValueOrDefault(member.FailureDomain);
 

@@ -4,8 +4,8 @@ using System.Text.Json;
 namespace PgCluster.Engine.Replication;
 
 /// <summary>
-/// Members from what people have at hand: written down by them (name, role, failure domain, weight, …), or the nodes of a cluster as
-/// Get-PgClusterNode and pgcluster nodes --json give them. Upper and lower case, underscores and hyphens in names do not matter.
+/// Parses members from user input (name, role, failure domain, weight, …), or from the output of Get-PgClusterNode or pgcluster nodes
+/// --json. Case, underscores and hyphens in field names are ignored.
 /// </summary>
 internal static class RoleMemberReader
 {
@@ -15,7 +15,9 @@ internal static class RoleMemberReader
         ["name", "role", "is_primary", "failure_domain", "weight", "is_online", "no_failover", "no_sync", "suspended"];
 
     /// <summary>Reads JSON: an array of members or nodes, or an object whose property members or nodes is one.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: it is no such JSON; the message says where.</exception>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidArgument"/> for invalid input. The message locates the error.
+    /// </exception>
     public static IReadOnlyList<RoleMember> Read(string json)
     {
         try
@@ -37,11 +39,8 @@ internal static class RoleMemberReader
         }
     }
 
-    /// <summary>Reads one member, or one node of a cluster: that is what has a state.</summary>
-    /// <param name="fields">Its fields.</param>
-    /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>: a field is not known or has no value that it can have.
-    /// </exception>
+    /// <summary>Reads one member. Input with a state field is read as a cluster node.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a field is unknown or has an invalid value.</exception>
     public static RoleMember Read(IEnumerable<KeyValuePair<string, object?>> fields)
     {
         var all = new Dictionary<string, object?>(StringComparer.Ordinal);
@@ -103,8 +102,8 @@ internal static class RoleMemberReader
     }
 
     /// <summary>
-    /// A node of a cluster as one look at it shows it: named in synchronous_standby_names is a voter, streaming a stand-by, anything else a
-    /// spare; online is who accepts connections. One look knows no hysteresis.
+    /// Derives a member from one probe, without hysteresis. The primary and the nodes in synchronous_standby_names get the role Voter,
+    /// other streaming nodes StandBy, and the rest Spare. A node that accepts connections is online.
     /// </summary>
     public static RoleMember Of(ClusterNode node)
     {
@@ -177,7 +176,7 @@ internal static class RoleMemberReader
         var value => Convert.ToString(value, CultureInfo.InvariantCulture),
     };
 
-    /// <summary>A name or a number, as enumerations come out of JSON.</summary>
+    /// <summary>Parses an enum from its name or number, since JSON may have either.</summary>
     private static T Choice<T>(Dictionary<string, object?> all, string field, string member)
         where T : struct, Enum => all.GetValueOrDefault(field) switch
     {

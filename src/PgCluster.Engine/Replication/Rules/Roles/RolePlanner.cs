@@ -3,15 +3,13 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.Replication;
 
-/// <summary>
-/// Follows <see cref="RoleRule"/> on paper until nothing is left to do, and says of each member why it ends where it does.
-/// </summary>
+/// <summary>Simulates <see cref="RoleRule"/> until no change remains, and explains each member's final role.</summary>
 internal static class RolePlanner
 {
-    /// <summary>Who would do in a candidate's place: as many as are named.</summary>
+    /// <summary>The maximum number of alternative candidates listed for a change.</summary>
     private const int Alternatives = 3;
 
-    /// <summary>The changes to the roles asked for.</summary>
+    /// <summary>Plans the changes that reach the requested roles.</summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidArgument"/>: a number is out of range, or a name is missing or there twice. <see cref="Reason.NoPrimary"/>:
     /// no member is the primary, or it is offline. <see cref="Reason.SplitBrain"/>: more than one is.
@@ -24,8 +22,8 @@ internal static class RolePlanner
     }
 
     /// <summary>The changes after which a member has no role and can be stopped.</summary>
-    /// <param name="request">What is asked for; its numbers do not matter here.</param>
-    /// <param name="node">The member that hands over.</param>
+    /// <param name="request">The request. Its counts do not affect the changes.</param>
+    /// <param name="node">The member to drain.</param>
     /// <exception cref="PgClusterException">
     /// As <see cref="Balance"/>, and <see cref="Reason.NodeNotFound"/>: there is no such member.
     /// </exception>
@@ -229,7 +227,7 @@ internal static class RolePlanner
         }
 
         /// <summary>
-        /// A voter that ends as a non-voting standby goes there at once: between the two it would stop streaming only to begin again.
+        /// Merges a change from Voter to Spare with a later one to StandBy, so that the node skips the intermediate role.
         /// </summary>
         private void Join()
         {
@@ -302,9 +300,7 @@ internal static class RolePlanner
                     : After(MemberRole.StandBy, member) ?? Enough(census.StandBys));
         }
 
-        /// <summary>
-        /// What put the last one that was given this role before a member that could have had it; null when it was given to nobody.
-        /// </summary>
+        /// <summary>Why the node last given this role outranked the member; null if the plan gave it to no node.</summary>
         private string? After(MemberRole role, RoleMember member) =>
             _last.TryGetValue(role, out var last) ? last.Preference.Why(last.Taken, RoleRule.Merits(member)) : null;
 
@@ -312,7 +308,7 @@ internal static class RolePlanner
     }
 }
 
-/// <summary>A plan on its way from the leader to whoever asked.</summary>
+/// <summary>Serializes a plan for the leader's response.</summary>
 internal static class RolePlanJson
 {
     public static string ToJson(RolePlan plan) => JsonSerializer.Serialize(plan, EngineJson.Default.RolePlan);

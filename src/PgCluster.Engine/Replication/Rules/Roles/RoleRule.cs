@@ -3,36 +3,33 @@ using System.Globalization;
 namespace PgCluster.Engine.Replication;
 
 /// <summary>
-/// The rules of the roles, one change at a time: what a member that starts takes for itself, what one that leaves hands over and to whom,
-/// and what the primary's side changes next so that there are as many voters and non-voting standbys as asked for, spread over the failure
-/// domains.
+/// Decides one role change at a time: the replacement for a drained member, or the next step toward the requested numbers of Voter and
+/// StandBy nodes, spread over the failure domains.
 /// </summary>
 /// <remarks>
 /// <para>
-/// Make before break: a voter is added before another leaves, and one that is offline or barred leaves after its place was taken. The
-/// primary is never demoted.
+/// A Voter is added before another is removed, and an offline or ineligible one is replaced first. The primary is never demoted.
 /// </para>
 /// <para>
-/// It comes to an end. A voter is added only where there are too few, or in a failure domain that has none while another has two; one is
-/// taken away only where there are too many, from the domain that has the most, the primary counted. So the domains that have a voter
-/// become more and never fewer, until there are as many as voters asked for.
+/// The changes converge. A Voter is added only if there are too few, or in a failure domain that has none while another has two. A usable
+/// one is removed only if there are too many, from the domain with the most, counting the primary. So the number of domains with a Voter
+/// only grows, up to the requested number of Voter nodes.
 /// </para>
 /// <para>
-/// A member marked no_failover is no voter, however few there are: an election needs the votes of the voters, and a commit that only it has
-/// could not be saved. It may be a non-voting standby. A suspended one is no voter either, counts for nothing, and keeps whatever else it
-/// has: it is out of service for a while, and asked for nothing. One that hands over keeps nothing. Weight and name move nobody who has a
-/// role.
+/// A no_failover member may be a StandBy, but never a Voter: an election needs the Voter nodes' votes, and a commit that only this member
+/// has could not be saved. A suspended member is not a Voter and is not counted, but keeps any other role, because its absence is
+/// temporary. A drained member becomes a Spare. Weight and name never displace a member from its role.
 /// </para>
 /// </remarks>
 internal static class RoleRule
 {
-    /// <summary>Members a cluster needs before more than its primary votes, unless fewer voters are asked for.</summary>
+    /// <summary>The cluster size below which only the primary is a Voter, unless fewer Voter nodes are requested.</summary>
     public const int UsefulSize = 3;
 
     private static readonly NodePreference Unspread = NodePreference.Spreading();
 
-    /// <summary>Which role a member that leaves hands over, and to whom.</summary>
-    /// <param name="self">The member that leaves.</param>
+    /// <summary>The role of a drained member, and the candidates to replace it.</summary>
+    /// <param name="self">The member to drain.</param>
     public static RoleDecision Handover(IReadOnlyList<RoleMember> members, string self)
     {
         var own = members.FirstOrDefault(m => m.Name == self);
@@ -52,9 +49,9 @@ internal static class RoleRule
                 _ => $"{self} is drained, and another node replaces it as a StandBy");
     }
 
-    /// <summary>The next change; none when the roles are as asked for, or as near to that as the members allow.</summary>
+    /// <summary>The next change; none when the roles match the request as closely as the members allow.</summary>
     /// <param name="members">All members, the primary among them.</param>
-    /// <param name="most">How many candidates are of use.</param>
+    /// <param name="most">The maximum number of candidates to return.</param>
     public static RoleDecision Adjust(IReadOnlyList<RoleMember> members, RoleRequest request, int most = int.MaxValue)
     {
         if (IsTooSmall(members, request))
@@ -69,23 +66,22 @@ internal static class RoleRule
             ?? StandBys(members, request, census, most);
     }
 
-    /// <summary>True when the cluster is too small for more than one voter.</summary>
+    /// <summary>True when the cluster is too small for more than one synchronous candidate.</summary>
     internal static bool IsTooSmall(IReadOnlyList<RoleMember> members, RoleRequest request) =>
         members.Count < Math.Min(UsefulSize, request.Voters);
 
-    /// <summary>Why a small cluster has one voter.</summary>
+    /// <summary>Explains why a small cluster has one synchronous candidate.</summary>
     internal static string TooSmall(int members, RoleRequest request) => string.Create(
         CultureInfo.InvariantCulture,
         $"a cluster of {members} nodes is too small for {request.Voters} synchronous candidates (request {members} to use every node)");
 
-    /// <summary>What the order of preference looks at.</summary>
     internal static RankingKey Merits(RoleMember member) =>
         new(member.Name, member.FailureDomain, member.Weight) { Streams = member.Role != MemberRole.Spare };
 
-    /// <summary>A failure domain without a voter, while another has two.</summary>
+    /// <summary>Adds a synchronous candidate in a failure domain that has none, while another has several.</summary>
     private static RoleDecision? Spread(IReadOnlyList<RoleMember> members, RoleRequest request, RoleCount census, int most)
     {
-        // With as many domains as voters asked for another would only have to go again.
+        // If enough domains are covered, an additional candidate would only be removed again.
         if (census.VoterDomains >= Math.Min(census.Voters, request.Voters))
         {
             return null;
@@ -100,7 +96,7 @@ internal static class RoleRule
         return decision.IsNone ? null : decision;
     }
 
-    /// <summary>Too few voters, or too many.</summary>
+    /// <summary>Corrects the number of synchronous candidates.</summary>
     private static RoleDecision? Voters(IReadOnlyList<RoleMember> members, RoleRequest request, RoleCount census, int most)
     {
         if (census.Voters < request.Voters)
@@ -127,7 +123,7 @@ internal static class RoleRule
             return null;
         }
 
-        // Never the last of its domain while another has two.
+        // Never remove a domain's last candidate while another domain has two.
         var crowded = census.VoterDomains < census.Voters;
         return Take(
             MemberRole.Spare, members.Where(m => RoleCount.CountsAsVoter(m) && !m.IsPrimary && (!crowded || census.VotersBeside(m) > 1)),
@@ -135,7 +131,7 @@ internal static class RoleRule
             m => TooMany(census.Voters, request.Voters, "synchronous candidates", m, census.VotersBeside(m)));
     }
 
-    /// <summary>Members that hand over, and voters that are of no use, once their places are taken.</summary>
+    /// <summary>Demotes drained members and unusable synchronous candidates, after any replacements have been assigned.</summary>
     private static RoleDecision? Idle(IReadOnlyList<RoleMember> members, RoleRequest request, RoleCount census, int most)
     {
         var missing = census.Voters < request.Voters;
@@ -166,7 +162,7 @@ internal static class RoleRule
         return gone.IsNone ? null : gone with { Degrades = missing };
     }
 
-    /// <summary>Too few non-voting standbys, too many, or some that are offline and not needed.</summary>
+    /// <summary>Corrects the number of StandBy nodes, and demotes offline ones that are not needed.</summary>
     private static RoleDecision StandBys(IReadOnlyList<RoleMember> members, RoleRequest request, RoleCount census, int most) =>
         census.StandBys < request.StandBys
             ? Give(
@@ -181,7 +177,7 @@ internal static class RoleRule
                     MemberRole.Spare, members.Where(m => m is { Role: MemberRole.StandBy, IsOnline: false, Suspended: null }), _ => 0, most,
                     m => $"{m.Name} is offline, and there are enough StandBy nodes without it");
 
-    /// <summary>What an administrator has against a member as a voter.</summary>
+    /// <summary>Why a member is ineligible as a synchronous candidate.</summary>
     internal static string Bar(RoleMember member) =>
         member.Suspended is { } suspended ? $"is {suspended}"
         : member.NoFailover ? "is marked no_failover"
@@ -190,7 +186,7 @@ internal static class RoleRule
     private static bool IsCandidate(RoleMember member) =>
         member is { IsOnline: true, Role: not MemberRole.Voter } && RoleCount.MayVote(member);
 
-    /// <summary>Gives a role to the best.</summary>
+    /// <summary>Assigns a role to the highest-ranked candidate.</summary>
     private static RoleDecision Give(
         MemberRole role, IEnumerable<RoleMember> candidates, NodePreference preference, int most, Func<RoleMember, string> why)
     {
@@ -200,7 +196,7 @@ internal static class RoleRule
             : new RoleDecision(role, [.. ordered.Select(m => m.Name)], why(ordered[0])) { Preference = preference };
     }
 
-    /// <summary>Takes a role away from one of where there are most, there from the one that is preferred least.</summary>
+    /// <summary>Demotes the lowest-ranked of the members with the highest <paramref name="crowd"/>.</summary>
     private static RoleDecision Take(
         MemberRole role, IEnumerable<RoleMember> members, Func<RoleMember, int> crowd, int most, Func<RoleMember, string> why)
     {
@@ -223,19 +219,17 @@ internal static class RoleRule
             + $"{(beside > 1 ? $"; {beside} of them are in failure domain {member.FailureDomain}" : "")}");
 }
 
-/// <summary>One change of a role, with everybody it could be made with.</summary>
+/// <summary>One role change, with its candidates.</summary>
 /// <param name="Role">The role to give.</param>
-/// <param name="Candidates">Who may be given it, the best first; nobody when there is nothing to do.</param>
-/// <param name="Why">Why, said of the first of them.</param>
-/// <param name="Degrades">True when voters become fewer than there are to be.</param>
+/// <param name="Candidates">The eligible members, best first; empty when no change is needed.</param>
+/// <param name="Why">The reason, worded for the first candidate.</param>
+/// <param name="Degrades">True when fewer synchronous candidates remain than were requested.</param>
 internal sealed record RoleDecision(MemberRole Role, IReadOnlyList<string> Candidates, string Why, bool Degrades = false)
 {
-    /// <summary>Nothing is to be done.</summary>
     public static RoleDecision None { get; } = new(MemberRole.Spare, [], "no change is needed");
 
-    /// <summary>True when nothing is to be done.</summary>
     public bool IsNone => Candidates.Count == 0;
 
-    /// <summary>The order the candidates are in, when a role is given to one of them rather than taken from one.</summary>
+    /// <summary>The ranking of the candidates; null for a demotion.</summary>
     internal NodePreference? Preference { get; init; }
 }

@@ -1,20 +1,17 @@
 namespace PgCluster.Engine.Replication;
 
-/// <summary>
-/// What <c>[roles]</c> means together with <c>synchronous.mode</c>: voters are whom commits may wait for, so the mode has a say in who they
-/// are.
-/// </summary>
+/// <summary>Combines <c>[roles]</c> with <c>synchronous.mode</c>, which also affects the synchronous candidates.</summary>
 internal static class RoleTargets
 {
     /// <summary>
-    /// What is asked of the roles; null when nothing is, because the list of synchronous standbys is the operator's. Where nobody is waited
-    /// for, the primary alone votes. With two nodes both vote, as the three of them would that are asked for.
+    /// The requested roles; null in manual mode, where the operator lists the synchronous standbys. In performance mode, only the primary
+    /// is a Voter. In a cluster of two, the request is capped at two, so that both nodes can have that role.
     /// </summary>
     /// <remarks>
-    /// With protection a voter that is offline stays until another has its place; the other modes let it go. Where every node votes nobody
-    /// could have its place, and there is nothing to let go of: the list of synchronous standbys leaves out who is away by itself.
+    /// In protection mode, an offline Voter keeps its role until it is replaced. The other modes demote it, unless every node is a Voter.
+    /// No replacement exists then, and the list of synchronous standbys omits absent nodes anyway.
     /// </remarks>
-    /// <param name="maxSteps">Most changes of one plan; at least 1.</param>
+    /// <param name="maxSteps">The maximum number of changes in a plan; at least 1.</param>
     public static RoleRequest? Of(ClusterConfig config, int maxSteps)
     {
         var (mode, nodes, roles) = (config.Synchronous.Mode, config.Nodes.Count, config.Roles);

@@ -1,15 +1,10 @@
 namespace PgCluster.Engine.Replication;
 
-/// <summary>
-/// The first few of many in one pass: a plan asks for them at every step, and a sort of all members each time would be most of its work.
-/// </summary>
+/// <summary>Selects the first few items in one pass. Sorting all members at every step would dominate the planning time.</summary>
 internal static class TopN
 {
-    /// <summary>The first ones in order.</summary>
-    /// <param name="items">All.</param>
-    /// <param name="key">What they are ordered by; made once for each.</param>
-    /// <param name="compare">The order.</param>
-    /// <param name="most">How many, at most.</param>
+    /// <param name="key">The sort key, computed once per item.</param>
+    /// <param name="most">The maximum number of items to return.</param>
     public static IReadOnlyList<T> Of<T, TKey>(IEnumerable<T> items, Func<T, TKey> key, Comparison<TKey> compare, int most)
     {
         if (most == int.MaxValue)
