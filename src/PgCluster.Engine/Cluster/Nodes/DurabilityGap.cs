@@ -45,13 +45,15 @@ internal static class DurabilityGap
     public static string NotTheMember(string name) => $"the synchronous standby named {name} is not a node of this cluster";
 
     /// <summary>What an operator does about a gap.</summary>
-    public static string RemedyFor(string gap) =>
-        gap == FsyncOff ? "set fsync = on, reload, and run sync on the host"
-        : gap == Pglogical ? "set pglogical.synchronous_commit = on, and restart PostgreSQL"
-        : gap.StartsWith(OfSubscription, StringComparison.Ordinal)
-            ? "run ALTER SUBSCRIPTION ... SET (synchronous_commit = on) in that database"
-        : gap.StartsWith(Commit, StringComparison.Ordinal)
-            ? "set synchronous_commit to on or remote_apply, or RESET it for the role or database; "
-                + "use SET LOCAL only in transactions whose loss is acceptable"
-        : "find the connection in pg_stat_replication and give it an application_name that synchronous_standby_names does not match";
+    public static string RemedyFor(string gap) => gap switch
+    {
+        FsyncOff => "set fsync = on, reload, and run sync on the host",
+        Pglogical => "set pglogical.synchronous_commit = on, and restart PostgreSQL",
+        _ when gap.StartsWith(OfSubscription, StringComparison.Ordinal) =>
+            "run ALTER SUBSCRIPTION ... SET (synchronous_commit = on) in that database",
+        _ when gap.StartsWith(Commit, StringComparison.Ordinal) =>
+            "set synchronous_commit to on or remote_apply, or RESET it for the role or database; "
+                + "use SET LOCAL only in transactions whose loss is acceptable",
+        _ => "find the connection in pg_stat_replication and give it an application_name that synchronous_standby_names does not match",
+    };
 }

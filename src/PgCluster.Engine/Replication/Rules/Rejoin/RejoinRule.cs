@@ -176,14 +176,17 @@ internal static class RejoinRule
 
     private static RejoinPlan Rewind(RejoinNode node, RejoinUpstream upstream, RejoinPlan loss, RejoinOptions options)
     {
-        var obstacle = !node.CanBeRewound ? "pg_rewind needs wal_log_hints or data checksums, but both are off"
-            : !upstream.FullPageWrites ? $"pg_rewind needs full_page_writes, which is off on {upstream.Name}"
-            : !options.AllowRewind ? "pg_rewind is not allowed"
+        var obstacle = node switch
+        {
+            { CanBeRewound: false } => "pg_rewind needs wal_log_hints or data checksums, but both are off",
+            _ when !upstream.FullPageWrites => $"pg_rewind needs full_page_writes, which is off on {upstream.Name}",
+            _ when !options.AllowRewind => "pg_rewind is not allowed",
 
             // pg_rewind would succeed, and the server would then request that WAL forever without becoming consistent.
-            : node.HasRestoreCommand == false && loss.Fork < upstream.OldestWal
-                ? Text($"a rewind needs WAL from {loss.Fork}, but the oldest WAL on {upstream.Name} begins at {upstream.OldestWal}")
-            : null;
+            { HasRestoreCommand: false } when loss.Fork < upstream.OldestWal =>
+                Text($"a rewind needs WAL from {loss.Fork}, but the oldest WAL on {upstream.Name} begins at {upstream.OldestWal}"),
+            _ => null,
+        };
         return obstacle is null
             ? loss with { KeepCopy = options.KeepCopy }
             : Clone(loss with { Method = RejoinMethod.Clone, Why = $"{loss.Why}; {obstacle}" }, options);
