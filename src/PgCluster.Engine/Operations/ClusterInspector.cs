@@ -21,7 +21,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
             : view;
     }
 
-    /// <summary>Asks every running node what an application would get from it.</summary>
+    /// <summary>Tests on every running node whether it could serve applications.</summary>
     public async Task<ClusterView> TryServingAsync(ClusterView view, TrialScope scope, CancellationToken cancellationToken)
     {
         view = view with { Nodes = await Task.WhenAll(view.Nodes.Select(TryNodeAsync)) };

@@ -10,7 +10,7 @@ internal sealed record ClusterScope(
     /// <summary>The name in the certificate of the client for which an agent runs the operation; otherwise null.</summary>
     public string? Caller { get; init; }
 
-    /// <summary>The databases that a plan tries. Hundreds take too long for a plan that repeats another, or for a shutdown.</summary>
+    /// <summary>The databases that a plan tests. Testing hundreds takes too long for a repeated plan or a shutdown.</summary>
     public TrialScope Trials { get; init; } = TrialScope.All;
 }
 
@@ -59,8 +59,8 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     public abstract Task<OperationPlan> PlanAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// Takes the id of a plan that a client has made. Returns false if this operation's own plan differs from it, or cannot run. The
-    /// cascade step may differ: it is only an optimization, and comes and goes while the list of synchronous standbys changes.
+    /// Takes the id of a client's plan. Returns false if this operation's own plan differs from it, or cannot run. The cascade step may
+    /// differ, because it is only an optimization that depends on the current list of synchronous standbys.
     /// </summary>
     public bool TryAdopt(OperationPlan planned)
     {

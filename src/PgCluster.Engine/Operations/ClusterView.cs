@@ -123,7 +123,7 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>Why <see cref="Inspection"/> is missing.</summary>
     public string? InspectionError { get; init; }
 
-    /// <summary>What an application would get from the node; null unless it was tried.</summary>
+    /// <summary>The node's ability to serve applications; null unless it was tested.</summary>
     public ServingSurvey? Serving { get; init; }
 
     /// <summary>Why <see cref="Serving"/> is missing.</summary>

@@ -57,7 +57,7 @@ internal enum RefusalAction
     /// <summary>Take it out of the archiver's queue.</summary>
     SetAside,
 
-    /// <summary>Put it back.</summary>
+    /// <summary>Return it to the archiver's queue.</summary>
     Queue,
 
     /// <summary>The archive has it.</summary>

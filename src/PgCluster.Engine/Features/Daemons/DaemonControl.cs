@@ -3,22 +3,21 @@ using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Engine.Features.Daemons;
 
-/// <summary>Tells daemons what to do, and waits for what becomes of it.</summary>
+/// <summary>Sends orders to daemons, and waits for the outcome.</summary>
 internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer, TimeProvider time)
 {
-    /// <summary>Longest wait for a successor: for its start, for the work that has to end, and for the takeover.</summary>
+    /// <summary>The time for a successor to start, wait for running work, and replace its predecessor.</summary>
     public static readonly TimeSpan ReplacementTimeout = TimeSpan.FromMinutes(2);
 
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan ToAnswer = TimeSpan.FromSeconds(5);
 
-    /// <summary>Lets a daemon start its successor, or shows that it could.</summary>
-    /// <param name="order">Upgrade or rehearse.</param>
+    /// <summary>Has a daemon start its successor.</summary>
+    /// <param name="order">An upgrade, or a dry run of one.</param>
     /// <returns>
-    /// The process that was started: <see cref="DaemonState.Running"/> after an upgrade, <see cref="DaemonState.Rehearsed"/> after a
-    /// rehearsal.
+    /// The new process: <see cref="DaemonState.Running"/> after an upgrade, <see cref="DaemonState.Rehearsed"/> after a dry run.
     /// </returns>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it came to nothing, and the daemon goes on.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: the attempt failed, and the daemon keeps running.</exception>
     public async Task<ClusterDaemon> StartSuccessorAsync(ObservedDaemon sighting, DaemonOrder order, CancellationToken cancellationToken)
     {
         var (daemon, wanted) = (sighting.Daemon, order.Kind == DaemonOrderKind.Upgrade ? DaemonState.Running : DaemonState.Rehearsed);
@@ -43,13 +42,13 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
                 };
             }
 
-            // A service manager that was not told of the successor has started one more, which has followed that.
+            // A service manager that was not notified of the successor has started another process, which has replaced it.
             if (wanted == DaemonState.Running && others.FirstOrDefault(d => d.State == DaemonState.Running) is { } another)
             {
                 return another;
             }
 
-            // What it says may be about what it was told before, until it has heard this.
+            // Until the daemon has processed this order, its error may be that of an earlier one.
             if (now.FirstOrDefault(d => d.IsSameProcessAs(daemon))?.Error is { } refused
                 && (refused != daemon.Error || time.GetElapsedTime(told) > ToAnswer))
             {
@@ -61,7 +60,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         }
     }
 
-    /// <summary>Returns when a process has ended, with how many connections it had when it was last seen.</summary>
+    /// <summary>Waits until a process has exited, and returns its last known number of connections.</summary>
     public async Task<int> UntilEndedAsync(ClusterDaemon daemon, CancellationToken cancellationToken)
     {
         var (connections, silentSince) = (daemon.Connections, (long?)null);
@@ -78,7 +77,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
             }
             else if (time.GetElapsedTime(silentSince ??= time.GetTimestamp()) > ToAnswer)
             {
-                // Nobody is left there who could tell: the one that ended was the one that told.
+                // The process that exited was the only one that reported on that machine's daemons.
                 return connections;
             }
 
@@ -86,7 +85,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         }
     }
 
-    /// <summary>The daemons that anybody tells of, and who did not answer, in words.</summary>
+    /// <summary>The reported daemons, and an error for each agent or proxy that did not respond.</summary>
     public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> ListAsync(
         CancellationToken cancellationToken)
     {
@@ -94,7 +93,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         return ([.. census.ObservedDaemons.Select(s => s.Daemon).Where(d => d.State != DaemonState.Rehearsed)], census.Silent);
     }
 
-    /// <summary>Starts the program of a daemon to see whether it could take over; the daemon goes on.</summary>
+    /// <summary>Runs a dry run of a daemon's in-place upgrade. The daemon keeps running.</summary>
     public async Task<DaemonRehearsal> RehearseAsync(ClusterDaemon daemon, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
@@ -124,12 +123,12 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         }
     }
 
-    /// <summary>Lets a daemon end, and returns when it has.</summary>
-    /// <param name="drain">How long what its clients have begun may go on; null to end it as a SIGTERM does.</param>
-    /// <param name="timeout">How long it may take to end after that.</param>
-    /// <param name="cancellationToken">Ends the wait; the daemon ends all the same.</param>
+    /// <summary>Stops a daemon, and waits until it has exited.</summary>
+    /// <param name="drain">How long its clients may take to finish their work; null to stop it as SIGTERM does.</param>
+    /// <param name="timeout">How long it may take to exit after that.</param>
+    /// <param name="cancellationToken">Cancels only the wait. The daemon still stops.</param>
     /// <exception cref="PgClusterException">
-    /// It was not told; <see cref="Reason.StepTimeout"/>: it was, and has not ended in time.
+    /// The order was not delivered, or the daemon did not exit in time (<see cref="Reason.StepTimeout"/>).
     /// </exception>
     public async Task StopAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken)
     {

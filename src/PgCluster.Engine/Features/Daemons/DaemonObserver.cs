@@ -3,14 +3,14 @@ namespace PgCluster.Engine.Features.Daemons;
 /// <summary>Asks every agent, and every proxy that can be asked, for the daemons of its machine.</summary>
 internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    /// <summary>Whom it asks, each address once.</summary>
+    /// <summary>The addresses of the agents and pooler controllers.</summary>
     private readonly string[] _keepers =
     [
         .. config.Nodes.Select(n => n.Agent.ToString()).Concat(config.Poolers.Select(p => p.Keeper.ToString()))
             .Distinct(StringComparer.Ordinal)
     ];
 
-    /// <summary>Asks all at the same time; who does not answer in time is silent.</summary>
+    /// <summary>Queries all addresses in parallel. One that times out is listed as silent.</summary>
     public async Task<DaemonList> ObserveAsync(CancellationToken cancellationToken)
     {
         var answers = await Task.WhenAll(_keepers.Select(keeper => AskAsync(keeper, cancellationToken)));
@@ -45,15 +45,15 @@ internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, 
     }
 }
 
-/// <summary>The daemons of a cluster, as far as anybody tells of them.</summary>
+/// <summary>The reported daemons of a cluster.</summary>
 /// <param name="ObservedDaemons">Each once, by machine and name.</param>
-/// <param name="Silent">Who did not answer, and why.</param>
+/// <param name="Silent">An error for each agent or proxy that did not respond.</param>
 internal sealed record DaemonList(IReadOnlyList<ObservedDaemon> ObservedDaemons, IReadOnlyList<PgClusterException> Silent)
 {
-    /// <summary>Those that can be told something: what is left of others is not among them.</summary>
+    /// <summary>The daemons that can receive orders.</summary>
     public IReadOnlyList<ObservedDaemon> RunningDaemons => [.. ObservedDaemons.Where(s => s.Daemon.State == DaemonState.Running)];
 
-    /// <summary>Those whose processes are there.</summary>
+    /// <summary>The daemons whose processes exist.</summary>
     public IReadOnlyList<ClusterDaemon> Alive =>
         [
             .. ObservedDaemons.Select(s => s.Daemon)
@@ -61,6 +61,6 @@ internal sealed record DaemonList(IReadOnlyList<ObservedDaemon> ObservedDaemons,
         ];
 }
 
-/// <summary>A daemon, and who can tell it something.</summary>
-/// <param name="Keeper">A keeper on its machine.</param>
+/// <summary>A daemon, and the address through which it receives orders.</summary>
+/// <param name="Keeper">An agent or pooler controller on its machine.</param>
 internal sealed record ObservedDaemon(ClusterDaemon Daemon, string Keeper);

@@ -4,31 +4,29 @@ using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Engine.Features.Daemons;
 
-/// <summary>What a daemon is told to do.</summary>
-/// <param name="Kind">What.</param>
-/// <param name="DrainTimeout">How long connections of the one that ends may go on; null for its agent.drain_timeout.</param>
+/// <summary>A command to a daemon.</summary>
+/// <param name="DrainTimeout">How long the exiting process may keep its connections; null for its agent.drain_timeout.</param>
 internal sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout = null) : IJsonRecord;
 
-/// <summary>What a daemon can be told.</summary>
 internal enum DaemonOrderKind
 {
-    /// <summary>To start the one that follows it, by its own program and arguments.</summary>
+    /// <summary>Start a successor with the daemon's own program and arguments.</summary>
     Upgrade = 0,
 
-    /// <summary>To start one that takes over as far as it can without doing it.</summary>
+    /// <summary>Start a successor as a dry run, which stops short of replacing the daemon.</summary>
     Rehearse,
 
-    /// <summary>To end as it does at a SIGTERM.</summary>
+    /// <summary>Stop as on SIGTERM.</summary>
     Stop,
 
-    /// <summary>To let what its clients have begun come to its end, and then to end as it does at a SIGTERM.</summary>
+    /// <summary>Let the clients finish their work, and then stop as on SIGTERM.</summary>
     Drain,
 }
 
-/// <summary>Whether a daemon may be told something. Pure.</summary>
+/// <summary>Decides whether a daemon can accept an order.</summary>
 internal static class DaemonOrderRule
 {
-    /// <summary>Why not; null when it may.</summary>
+    /// <summary>Null when the order is allowed.</summary>
     public static PgClusterException? Refusal(ClusterDaemon daemon, DaemonOrderKind kind)
     {
         var who = string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine})");

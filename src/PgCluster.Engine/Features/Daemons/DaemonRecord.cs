@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.Features.Daemons;
 
-/// <summary>A daemon as it writes itself down: <see cref="ClusterDaemon"/> as JSON.</summary>
+/// <summary>The JSON form in which a daemon records its <see cref="ClusterDaemon"/>.</summary>
 internal static class DaemonRecord
 {
     public static string ToJson(ClusterDaemon daemon) => JsonSerializer.Serialize(daemon, EngineJson.Default.ClusterDaemon);

@@ -5,9 +5,8 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Engine.Features.Daemons;
 
 /// <summary>
-/// Decides which daemons are replaced by new processes, and in which order: every one is rehearsed before the first is replaced; proxies
-/// and observers come first, then the agents of standbys, and the primary's last, when everything else has shown that the new version
-/// works. Pure.
+/// Decides which daemons are replaced by new processes, and in which order. All must pass a dry run first. Proxies and observers precede
+/// the standbys' agents. The primary's agent is last, after the others have shown that the new version works.
 /// </summary>
 internal static class DaemonUpgradeChecks
 {
@@ -36,7 +35,7 @@ internal static class DaemonUpgradeChecks
             chosen);
     }
 
-    /// <summary>The daemons at work that were asked for.</summary>
+    /// <summary>The running daemons that the request selects.</summary>
     public static IEnumerable<ClusterDaemon> Chosen(DaemonList census, DaemonUpgradeRequest request) =>
         census.RunningDaemons.Select(s => s.Daemon)
             .Where(d => request.Names is null || request.Names.Contains(d.Name, StringComparer.OrdinalIgnoreCase));

@@ -4,7 +4,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Daemons;
 
-/// <summary>Replaces daemons by new processes, and goes no further than to the first that is not replaced: that one goes on.</summary>
+/// <summary>Replaces daemons by new processes. It stops at the first failure, and that daemon keeps running.</summary>
 internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgradeRequest request)
     : ClusterOperation(cluster, request.Why, request.Actor)
 {

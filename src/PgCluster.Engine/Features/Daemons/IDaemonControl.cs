@@ -8,7 +8,6 @@ internal interface IDaemonControl
 
     /// <summary>Sends an order to a daemon. The daemon has started to execute it when this returns.</summary>
     /// <param name="daemon">The daemon, as returned by <see cref="ListAsync"/>.</param>
-    /// <param name="order">The order.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.PlanStale"/>: the process has exited or is busy. <see cref="Reason.NotSupportedHere"/>: it cannot be handed off,
     /// or a service manager would restart it. <see cref="Reason.AccessDenied"/>: it belongs to another user.

@@ -21,7 +21,6 @@ internal sealed record OperationOrder(OperationPlan Plan, FailoverConfig Options
 }
 
 /// <summary>The progress of an operation that an agent runs.</summary>
-/// <param name="Plan">Its plan.</param>
 /// <param name="Events">The events after those that the caller has.</param>
 internal sealed record OperationStatus(OperationPlan Plan, IReadOnlyList<StepEvent> Events) : IJsonRecord
 {

@@ -42,7 +42,7 @@ internal static class Schedule
     public static string WhyOf(ScheduledOperation due) =>
         $"scheduled for {due.At.ToUniversalTime():u}{(due.Why.Length > 0 ? $": {due.Why}" : "")}";
 
-    /// <summary>Checks a request, and returns it with the present primary and with what would prevent it now. Changes nothing.</summary>
+    /// <summary>Checks a request, and returns it with the current primary and the checks that would fail now. Changes nothing.</summary>
     /// <exception cref="PgClusterException">It could never run.</exception>
     public static async Task<(ScheduledOperation Operation, IReadOnlyList<PreflightCheck> Obstacles)> PlanAsync(
         ClusterScope cluster, ScheduledOperation request, CancellationToken cancellationToken)

@@ -4,10 +4,10 @@ using PgCluster.Engine.Health;
 namespace PgCluster.Engine.Features.Events;
 
 /// <summary>
-/// Turns what changes in the store into what happened to the cluster. It remembers what it was told and nothing else: the same events at
-/// the same moments give the same records. One caller at a time.
+/// Translates changes in etcd into cluster events. It is deterministic: the same changes at the same times produce the same events. Not
+/// thread-safe.
 /// </summary>
-/// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
+/// <param name="config">The configuration file, which the members in etcd override.</param>
 internal sealed class ClusterEventTranslator(ClusterConfig config)
 {
     private readonly Dictionary<string, StoreEntry> _members = new(StringComparer.Ordinal);
@@ -30,9 +30,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
     /// <summary>The nodes that the cluster has now.</summary>
     public IReadOnlyList<NodeConfig> Nodes { get; private set; } = config.Nodes;
 
-    /// <summary>Takes over how everything stands; the first event of a watch.</summary>
+    /// <summary>Loads the initial state, and returns the first event of a watch.</summary>
     /// <param name="everything">Every key of the cluster.</param>
-    /// <param name="now">The moment.</param>
     public ClusterEvent Begin(StoreRange everything, DateTimeOffset now)
     {
         _now = now;
@@ -57,19 +56,19 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         return Event(ClusterEventKind.Current) with { Node = _leader?.Node, Evidence = string.Join("; ", words.Where(w => w.Length > 0)) };
     }
 
-    /// <summary>What a change of the store means; often nothing. A gap is to be followed by <see cref="Resume"/>.</summary>
+    /// <summary>The events for one change in etcd, often none. After a gap, the caller must call <see cref="Resume"/>.</summary>
     public IReadOnlyList<ClusterEvent> Take(StoreEvent change, DateTimeOffset now)
     {
         _now = now;
         if (change is not StoreEvent.Gap)
         {
-            // What everything was read after: it is known already, or was undone since.
+            // This change precedes the last full read, so it is already known or was superseded.
             if (change.Revision <= _listed)
             {
                 return [];
             }
 
-            // A leader that leaves and its reason are one transaction: they come one after the other with one revision.
+            // A leader deletes its key and records the reason in one transaction, so both changes have the same revision.
             if (_vacated is { Revision: var vacated } && vacated != change.Revision)
             {
                 Vacated(null);
@@ -104,9 +103,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         return Flush();
     }
 
-    /// <summary>
-    /// After a gap, or whenever everything was read again: what differs from what is known, as if each difference had just happened.
-    /// </summary>
+    /// <summary>After a gap or any other full read, reports each difference from the known state as a new event.</summary>
     public IReadOnlyList<ClusterEvent> Resume(StoreRange everything, DateTimeOffset now)
     {
         _now = now;
@@ -127,7 +124,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         return Flush();
     }
 
-    /// <summary>Nothing more came for a while: what waited for it has happened without.</summary>
+    /// <summary>Called when the watch is idle. Emits an event that was waiting for a related change.</summary>
     public IReadOnlyList<ClusterEvent> Settle(DateTimeOffset now)
     {
         _now = now;
@@ -135,7 +132,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         return Flush();
     }
 
-    /// <summary>What the observers agree on now; the first time it is only noted.</summary>
+    /// <summary>Reports changes in the observers' consensus. The first verdict is only recorded.</summary>
     public IReadOnlyList<ClusterEvent> Look(ConsensusView consensus, DateTimeOffset now)
     {
         _now = now;
@@ -286,7 +283,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         }
     }
 
-    /// <summary>The leader is gone for sure, and this is all that will be known of why.</summary>
+    /// <summary>Emits the pending event for a leader that has left, with the reason if one is known.</summary>
     private void Vacated(string? why)
     {
         if (_vacated is not { } gone)

@@ -4,10 +4,10 @@ using PgCluster.Engine.Health;
 namespace PgCluster.Engine.Features.Events;
 
 /// <summary>
-/// Everything that happens to a cluster, from one watch on all its keys. Survives the store's restarts; meanwhile what the observers agree
-/// on ages until it is Unknown.
+/// Produces a cluster's events from one watch on all its keys. It survives a restart of etcd, during which the observers' consensus ages
+/// until it is Unknown.
 /// </summary>
-/// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
+/// <param name="config">The configuration file, which the members in etcd override.</param>
 internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, TimeProvider time)
 {
     private readonly ClusterEventTranslator _translator = new(config);
@@ -15,8 +15,8 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     private readonly long _began = time.GetTimestamp();
 
     /// <summary>
-    /// True to go through what happened during a silence, and not straight to how things stand: each event has the same revision for
-    /// everybody then, up to a gap.
+    /// True to replay the changes missed during an interruption instead of skipping to the current state. Each event then has the same
+    /// revision for every watcher, unless there is a gap.
     /// </summary>
     public bool SkipsNothing { get; init; }
 
@@ -26,8 +26,8 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     /// <summary>Adds an event for each crash of a server; null for none.</summary>
     public CrashTranslator? Crashes { get; init; }
 
-    /// <summary>How the cluster stands, then everything that happens, until cancelled. Read it once.</summary>
-    /// <exception cref="PgClusterException">The store does not answer at the beginning.</exception>
+    /// <summary>Yields the current state, and then every event until cancelled. Enumerate it only once.</summary>
+    /// <exception cref="PgClusterException">etcd does not respond at the start.</exception>
     public async IAsyncEnumerable<ClusterEvent> ReadAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         // Read first, then watch from the next revision: nothing between the two is lost.
@@ -63,7 +63,7 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
 
                     var change = changes.Current;
 
-                    // After a silence this may be the first of many that waited: old words that would look fresh.
+                    // After an interruption this may be the start of a backlog, whose old votes would appear fresh.
                     stale |= time.GetElapsedTime(heard) >= config.Health.FailoverTimeout / 2 || change is StoreEvent.Gap;
                     heard = time.GetTimestamp();
                     happened = _translator.Take(change, time.GetUtcNow());
@@ -120,8 +120,8 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     }
 
     /// <summary>
-    /// A report that was found may be as old as its lease: nothing is concluded before every observer has written again, or had the time
-    /// to.
+    /// A report from the initial read may be as old as its lease. No consensus is derived until every observer has written again, or has
+    /// had time to.
     /// </summary>
     private bool IsHeard => _votes.AllWritten || time.GetElapsedTime(_began) > 2 * (config.Health.Interval + config.Health.ProbeTimeout);
 
@@ -138,7 +138,7 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
         }
         catch (PgClusterException)
         {
-            // Gone again: the next round tries.
+            // etcd is unreachable again. The next round retries.
             return null;
         }
     }

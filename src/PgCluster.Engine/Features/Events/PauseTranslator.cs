@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Features.Events;
 
 /// <summary>
-/// Tells from what keepers register that a pooler was paused or resumed. A pause that came and went between two looks is told too.
+/// Derives pause and resume events from the pooler controllers' registrations, even for a pause that began and ended between two of them.
 /// </summary>
 internal sealed class PauseTranslator
 {
@@ -10,9 +10,9 @@ internal sealed class PauseTranslator
     /// <summary>The poolers whose clients wait, by name.</summary>
     public IEnumerable<string> Paused => _known.Where(p => p.Value.Until is null).Select(p => p.Key).Order(StringComparer.Ordinal);
 
-    /// <summary>What a registration says that was not known.</summary>
+    /// <summary>The events for the changes since the pooler's last registration.</summary>
     /// <param name="registration">Value of <c>/poolers/NAME</c>.</param>
-    /// <param name="make">Makes an event of that kind.</param>
+    /// <param name="make">Creates an event of the given kind.</param>
     public IEnumerable<ClusterEvent> Take(string registration, Func<ClusterEventKind, ClusterEvent> make)
     {
         if (PoolerRegistration.FromJson(registration) is not { } pooler)

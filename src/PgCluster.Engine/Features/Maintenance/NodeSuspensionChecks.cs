@@ -3,7 +3,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Maintenance;
 
-/// <summary>Decides whether a node may be taken out of service, and how. Pure: everything it knows is in the view.</summary>
+/// <summary>Decides whether a node may be taken out of service, and how. It is a pure function of the view.</summary>
 internal static class NodeSuspensionChecks
 {
     public static OperationPlan Assess(ClusterView view, NodeSuspensionRequest request, ClusterConfig config, string? heldLockKey = null)
@@ -31,7 +31,7 @@ internal static class NodeSuspensionChecks
         };
     }
 
-    /// <summary>The failover that moves the primary away: to the best other node.</summary>
+    /// <summary>The failover that moves the primary to the best other node.</summary>
     internal static FailoverRequest FailoverOf(NodeSuspensionRequest request, string? heldLockKey = null) => new()
     {
         HeldLockKey = heldLockKey,
@@ -98,7 +98,7 @@ internal static class NodeSuspensionChecks
         SynchronousPolicyRecord.Parse(
             primary ?? "", 0, view.Nodes.FirstOrDefault(n => n.Name == primary)?.Postgres?.SynchronousStandbyNames ?? "");
 
-    /// <summary>Whether commits could wait for as many standbys as they should without this one.</summary>
+    /// <summary>Checks that enough synchronous standbys remain without this node.</summary>
     private static PreflightCheck Policy(
         ClusterView view, NodeSuspensionRequest request, ClusterConfig config, NodeObservation node, string? primary)
     {
@@ -135,7 +135,9 @@ internal static class NodeSuspensionChecks
                 Reason.NodeNeeded);
     }
 
-    /// <summary>Who leaves may leave: where commits go on with fewer standbys when one is lost, they do when one hands over.</summary>
+    /// <summary>
+    /// Mode availability lets commits continue with fewer standbys after a failure, so it also allows that for Invoke-PgHandover.
+    /// </summary>
     private static bool IsRelaxed(NodeSuspensionRequest request, ClusterConfig config) =>
         request.HandsOver && config.Synchronous.Mode == SynchronousMode.Availability;
 }

@@ -4,7 +4,9 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Maintenance;
 
-/// <summary>Takes a node out of service, or lets it hand its role over. After a run that fails the node is in service as before.</summary>
+/// <summary>
+/// Takes a node out of service, or transfers its role to another node. After a failed run, the node is in service as before.
+/// </summary>
 internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensionRequest request)
     : ClusterOperation(cluster, request.Length is { } length ? $"for {length:c}: {request.Why}" : request.Why, request.Actor),
         IOperation<NodeSuspension?>
@@ -14,7 +16,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     private NodeSuspension? _before;
     private OperationReport? _moved;
 
-    /// <summary>The suspension, with the sessions that were left after a drain; null while it does not stand.</summary>
+    /// <summary>The suspension, with the sessions that remained after a drain; null while it is not in effect.</summary>
     public NodeSuspension? Details { get; private set; }
 
     protected override string Purpose => $"suspension of {request.Node}";
@@ -121,7 +123,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
 
     private async Task<string> SuspendAsync(CancellationToken cancellationToken)
     {
-        // Once more, under the lock: another node may have been taken out of service, or lost, since the plan was made.
+        // Check again under the lock, because another node may have failed or been taken out of service since planning.
         var view = await Observer.ObserveAsync(cancellationToken);
         var now = NodeSuspensionChecks.Assess(view, request, Config, Token.LockKey);
         if (now.Refusal is { } refusal)
@@ -198,7 +200,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             };
     }
 
-    /// <summary>Until the leader's role loop has given its role to another node, or found that there is none.</summary>
+    /// <summary>Waits until the leader's role loop has given the node's role to another node, or has found no replacement.</summary>
     private async Task<string> WaitUntilSpareAsync(CancellationToken cancellationToken)
     {
         while (true)
@@ -219,7 +221,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     }
 
     /// <summary>
-    /// The leader gives a node that is in service again a role, and puts it back on its list: there would be nothing to wait for.
+    /// Throws if the node is back in service. The leader then assigns it a role and lists it again, so the wait would never end.
     /// </summary>
     private async Task RefuseInServiceAsync(string before, CancellationToken cancellationToken)
     {
@@ -233,9 +235,9 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     }
 
     /// <summary>
-    /// Until the leader has put it off its list, and off the record of those that an election would have to ask. Older lists stay there
-    /// until every node that may lead has what they vouch for: where none but the leader is there, nobody could be elected anyway, and
-    /// waiting would end only when another one comes back.
+    /// Waits until the leader has removed the node from the synchronous standbys, and from the recorded lists that an election must
+    /// consult. An older list stays recorded until every eligible node has its commits. If the leader is the only such node running, no
+    /// election is possible anyway, and the wait would last until another node returned.
     /// </summary>
     private async Task<string> WaitUntilUnneededAsync(CancellationToken cancellationToken)
     {
@@ -314,7 +316,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         }
         catch (PgClusterException e) when (e.Reason == Reason.PostgresUnavailable)
         {
-            // After a failover it may be on its way to being a standby.
+            // After a failover, the server may still be restarting as a standby.
             return null;
         }
     }

@@ -4,12 +4,10 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Features.Maintenance;
 
-/// <summary>
-/// Decides whether a node may be brought back, and how. Pure: everything it knows is in the view and in what the node's agent found.
-/// </summary>
+/// <summary>Decides whether a node may be repaired, and how. It is a pure function of the view and the agent's inspection.</summary>
 internal static class RepairChecks
 {
-    /// <summary>Why the node's agent need not be asked, or null when it has to be: the plan then needs what it finds.</summary>
+    /// <summary>The plan, if the view alone decides it; null when the node's agent must inspect its server first.</summary>
     public static RepairPlan? BeforeInspection(ClusterView view, RepairRequest request)
     {
         var plan = Plan(view, request, Checks(view, request));
@@ -28,7 +26,7 @@ internal static class RepairChecks
         };
     }
 
-    /// <summary>The plan from what the node's agent found.</summary>
+    /// <summary>Builds the plan from the agent's inspection.</summary>
     public static RepairPlan Assess(ClusterView view, RepairRequest request, RejoinInspection found)
     {
         var decided = RejoinRule.Decide(found.Situation, RejoinOrder.OptionsOf(request.Method, request.KeepCopy));

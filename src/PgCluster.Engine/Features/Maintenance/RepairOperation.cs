@@ -5,7 +5,7 @@ using PgCluster.Engine.Replication;
 namespace PgCluster.Engine.Features.Maintenance;
 
 /// <summary>
-/// Has a node's agent bring its server back as a standby. A run that is stopped leaves the node to its agent, or to another repair.
+/// Has a node's agent rejoin its server as a standby. An interrupted run leaves the node to its agent, or to another repair.
 /// </summary>
 internal sealed class RepairOperation(ClusterScope cluster, RepairRequest request)
     : ClusterOperation(cluster, request.Why, request.Actor), IOperation<RepairPlan>

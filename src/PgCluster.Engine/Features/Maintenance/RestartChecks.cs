@@ -5,7 +5,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Features.Maintenance;
 
-/// <summary>Decides whether nodes may be restarted, and in which order. Pure: everything it knows is in the view.</summary>
+/// <summary>Decides whether nodes may be restarted, and in which order. It is a pure function of the view.</summary>
 internal static class RestartChecks
 {
     public static (OperationPlan Plan, RestartSequence Sequence) Assess(
@@ -58,7 +58,7 @@ internal static class RestartChecks
             $"omit this node, or {Remedies.ForNode(view, node)}", Reason.PostgresUnavailable),
     };
 
-    /// <summary>Who is asked for those that wait for a restart has to be told of nodes that cannot say.</summary>
+    /// <summary>When only pending restarts are requested, names the nodes that cannot report whether they need one.</summary>
     private static IEnumerable<PreflightCheck> Unasked(ClusterView view, RestartRequest request) => !request.PendingOnly ? [] : view.Nodes
         .Where(n =>
             n.Node.State is not (NodeState.Running or NodeState.NotStreaming) && (request.Nodes is null || request.Nodes.Contains(n.Name)))

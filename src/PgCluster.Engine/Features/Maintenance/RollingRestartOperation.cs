@@ -27,7 +27,7 @@ internal abstract class RollingRestartOperation(ClusterScope cluster, string why
     private string PauseId =>
         PromotionPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck step has not run yet"));
 
-    // The agent keeps its own budgets; this one only has to be longer than they are.
+    // The agent enforces its own timeouts. This one only has to exceed them.
     private TimeSpan ToRestart => CheckpointTimeout + Options.RestartTimeout + Options.FollowTimeout;
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -91,7 +91,7 @@ internal abstract class RollingRestartOperation(ClusterScope cluster, string why
     private static string[] PoolersToPause(ClusterView view) =>
         [.. FailoverChecks.PoolersInUse(view).Where(p => p.ShouldPause).Select(p => p.Name)];
 
-    /// <summary>Who leads now; null when nobody does, or nobody says.</summary>
+    /// <summary>The current leader; null when there is none or etcd does not respond.</summary>
     private async Task<string?> LeaderNowAsync()
     {
         using var budget = new CancellationTokenSource(Config.Etcd.Timeout, Time);
@@ -143,8 +143,8 @@ internal abstract class RollingRestartOperation(ClusterScope cluster, string why
     }
 
     /// <summary>
-    /// Not ended by the caller, and not by the loss of the lock: the agent brings back what it has stopped, and the next step must not come
-    /// before.
+    /// Neither cancellation nor the loss of the lock interrupts this. The agent restarts a server that it has stopped, and the next step
+    /// must wait for that.
     /// </summary>
     protected async Task<string> RestartAsync(string node)
     {

@@ -3,7 +3,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Features.Membership;
 
-/// <summary>Makes a host a member; its own agent makes the copy.</summary>
+/// <summary>Adds a host as a member. Its own agent takes the base backup.</summary>
 internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file, AddNodeRequest request)
     : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
 {

@@ -32,7 +32,7 @@ internal static class AdoptedSlots
         ];
     }
 
-    /// <summary>What the adoption plan says about slots; nothing for a cluster without physical slots.</summary>
+    /// <summary>The adoption plan's checks of slots; empty for a cluster without physical slots.</summary>
     public static IEnumerable<PreflightCheck> Checks(InitializeFacts facts, string? primary)
     {
         if (facts.Nodes.FirstOrDefault(n => n.Name == primary)?.Survey is not { } survey)

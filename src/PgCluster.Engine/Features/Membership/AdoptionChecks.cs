@@ -133,7 +133,7 @@ internal static class AdoptionChecks
             yield break;
         }
 
-        // The primary may be known to a standby by another address: then it knows the standby.
+        // A standby may reach the primary at another address. The primary then lists that standby.
         var cascaded = Renamed(facts, primary)
             .Where(n => n.Survey!.Server.UpstreamAddress is { } upstream && upstream != AddressOf(primary!)
                 && (facts.Nodes.Any(o => AddressOf(o.Node) == upstream) || server.Standbys.All(s => s.Name != n.Survey.StreamsAs)))
@@ -148,7 +148,7 @@ internal static class AdoptionChecks
 
     private static string AddressOf(NodeConfig node) => $"{node.Host}:{node.Port.ToString(CultureInfo.InvariantCulture)}";
 
-    /// <summary>Whoever commits wait for must still be there under its new name.</summary>
+    /// <summary>Checks that the synchronous standbys still match synchronous_standby_names after they are renamed.</summary>
     private static IEnumerable<PreflightCheck> Waiting(InitializeFacts facts, NodeConfig? primary)
     {
         if (facts.Nodes.FirstOrDefault(n => n.Name == primary?.Name)?.Survey?.Server is not { } server)

@@ -3,7 +3,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Membership;
 
-/// <summary>What is asked whether a cluster is taken under management or made.</summary>
+/// <summary>The checks that adopting and creating a cluster share.</summary>
 internal static class InitializeChecks
 {
     public static PreflightCheck Quorum(InitializeFacts facts) => facts.Store.HasQuorum

@@ -1,35 +1,34 @@
 namespace PgCluster.Engine.Features.Membership;
 
-/// <summary>What taking a cluster under management is planned from.</summary>
+/// <summary>The inputs of the plan that adopts or creates a cluster.</summary>
 internal sealed record InitializeFacts
 {
     public required ClusterConfig Config { get; init; }
 
-    /// <summary>The store's health.</summary>
     public required StoreHealth Store { get; init; }
 
-    /// <summary>Every node of the configuration: what its agent found, or why there is no answer.</summary>
+    /// <summary>Every configured node.</summary>
     public required IReadOnlyList<SurveyedNode> Nodes { get; init; }
 
-    /// <summary>Which database system the cluster is already; null when nobody has said so.</summary>
+    /// <summary>The cluster's system identifier as recorded in etcd; null when none is recorded.</summary>
     public ClusterRecord? Identity { get; init; }
 
     /// <summary>The etcd revision at which <see cref="Identity"/> was written; 0 when there is none.</summary>
     public long IdentityRevision { get; init; }
 
-    /// <summary>True while automatic failover is suspended: agents make no copies then.</summary>
+    /// <summary>True while automatic failover is suspended. The agents then take no base backups.</summary>
     public bool Suspended { get; init; }
 
-    /// <summary>Who leads already; null when nobody does.</summary>
+    /// <summary>Null when there is no leader.</summary>
     public LeaderRecord? Leader { get; init; }
 
-    /// <summary>Who led last; null when nobody ever did.</summary>
+    /// <summary>Null when the cluster has never had a leader.</summary>
     public LastLeader? LastLeader { get; init; }
 }
 
-/// <summary>A node and what its agent found.</summary>
-/// <param name="Survey">What its agent found; null when it does not answer.</param>
-/// <param name="Error">Why it does not answer.</param>
+/// <summary>A node with its agent's survey.</summary>
+/// <param name="Survey">Null when the agent does not respond.</param>
+/// <param name="Error">Why the survey is missing.</param>
 internal sealed record SurveyedNode(NodeConfig Node, NodeSurvey? Survey, string Error)
 {
     public string Name => Node.Name;

@@ -5,7 +5,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Features.Membership;
 
-/// <summary>Adopts a streaming cluster, also in place of the one on record, or creates a new one.</summary>
+/// <summary>Adopts a streaming cluster, possibly in place of the one recorded in etcd, or creates a new one.</summary>
 internal sealed class InitializeOperation(ClusterScope cluster, InitializeRequest request)
     : ClusterOperation(cluster, request.Why, request.Actor)
 {
@@ -33,7 +33,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private string FormerSlotNames => string.Join(", ", _formerSlots.Select(s => s.Name));
 
-    /// <summary>Until every agent has noticed a change.</summary>
+    /// <summary>The time for every agent to notice a change.</summary>
     private TimeSpan ToNotice => Config.Agent.StateTtl + (10 * Config.Agent.ProbeInterval);
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
@@ -254,7 +254,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private async Task<string> StreamAsync(TimeSpan budget, CancellationToken cancellationToken)
     {
-        // Beside servers that ran before, a node without one gets its copy from its own agent, and may take long.
+        // In an adoption, a node without a server is not waited for, because its agent's base backup may take long.
         var standbys = Others.Where(n => request.New || _startedAt[n] is not null).ToArray();
         var began = Time.GetTimestamp();
         while (true)
@@ -297,8 +297,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     }
 
     /// <summary>
-    /// Who streams and will connect once more, through the slot that the primary keeps for it: an operation that came right after would
-    /// find it gone.
+    /// The streaming standbys that have yet to reconnect through their slots. An operation that followed at once would find them
+    /// disconnected.
     /// </summary>
     private async Task<IReadOnlyList<string>> ChangingSlotsAsync(
         IEnumerable<string> standbys, PostgresStatus primary, CancellationToken cancellationToken)

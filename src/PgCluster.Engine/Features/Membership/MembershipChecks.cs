@@ -30,7 +30,7 @@ internal static class MembershipChecks
         return Plan(OperationKinds.RemoveNode, facts, checks);
     }
 
-    /// <summary>No primary is asked for: when the only node that is left must not lead, this is how a person lets it.</summary>
+    /// <summary>Needs no primary, so that an operator can clear no_failover on the only remaining node.</summary>
     public static OperationPlan Set(MembershipFacts facts, SetNodeRequest request)
     {
         if (facts.Config.Nodes.FirstOrDefault(n => n.Name == request.Name) is not { } node)
@@ -50,7 +50,6 @@ internal static class MembershipChecks
         return Plan(OperationKinds.SetNode, facts, checks) with { Node = node.Name };
     }
 
-    /// <summary>The record of a node that is added.</summary>
     internal static MemberRecord RecordOf(AddNodeRequest request) => new()
     {
         Host = request.Host,
@@ -65,7 +64,7 @@ internal static class MembershipChecks
         By = request.Actor,
     };
 
-    /// <summary>Of a node that is changed what was asked for, and nothing else.</summary>
+    /// <summary>A record with only the options that the request changes.</summary>
     internal static MemberRecord RecordOf(SetNodeRequest request) =>
         NodeOption.All.Aggregate(new MemberRecord { By = request.Actor }, (record, option) => option.Merge(record, request));
 
@@ -170,7 +169,7 @@ internal static class MembershipChecks
             : new("AddressIsFree", CheckStatus.Failed, string.Join("; ", clash), "choose unused addresses", Reason.InvalidArgument);
     }
 
-    /// <summary>What would be wrong with the configuration afterwards, and is not now.</summary>
+    /// <summary>Reports the configuration errors that the change would introduce.</summary>
     private static IEnumerable<PreflightCheck> Rules(ClusterConfig before, ClusterConfig after)
     {
         var known = ConfigRules.Check(before).Select(v => v.Message).ToHashSet(StringComparer.Ordinal);
@@ -206,7 +205,7 @@ internal static class MembershipChecks
         _ => new("WellFormed", CheckStatus.Passed, "the settings are valid"),
     };
 
-    /// <summary>What it means that a node must not lead any more.</summary>
+    /// <summary>Checks the consequences of setting no_failover on a node.</summary>
     private static IEnumerable<PreflightCheck> Retired(MembershipFacts facts, ClusterConfig after, string name)
     {
         var primary = facts.View.Leader?.Node ?? facts.View.Primary?.Name;
@@ -246,7 +245,7 @@ internal static class MembershipChecks
             yield break;
         }
 
-        // Nobody but the operator changes this list.
+        // Only the operator changes this list.
         var list = SynchronousList.Parse(primary.SynchronousStandbyNames);
         var left = facts.Config.Nodes.Count(n => n.Name != name && n.Name != facts.View.Primary.Name && list.Names(n.Name));
         yield return !list.Names(name) || list.Names("*")

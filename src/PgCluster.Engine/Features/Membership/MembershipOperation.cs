@@ -4,7 +4,9 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Features.Membership;
 
-/// <summary>What adding, changing and removing a node share: its record in the store, and the wait until the agents work with it.</summary>
+/// <summary>
+/// The steps that adding, changing and removing a node share: write its record to etcd, and wait until the agents use it.
+/// </summary>
 internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig file, string name, string why, string actor)
     : ClusterOperation(cluster, why.Length > 0 ? $"{name}: {why}" : name, actor)
 {
@@ -20,13 +22,13 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     /// <summary>The record before this run's first write; null without a record, or before that write.</summary>
     protected MemberRecord? Before => MemberRecord.FromJson(_before?.Value);
 
-    /// <summary>True where the leader chooses standbys that commits wait for.</summary>
+    /// <summary>True when the leader chooses synchronous standbys.</summary>
     protected bool CommitsWait => Config.Synchronous.Mode is not (SynchronousMode.Manual or SynchronousMode.Performance);
 
-    /// <summary>Until the leader has put other standbys in the place of this one.</summary>
+    /// <summary>The time for the leader to replace this node as a synchronous standby.</summary>
     protected TimeSpan ToSettle => SynchronousPolicyRule.Settled + (2 * ToNotice);
 
-    /// <summary>Until every agent has noticed a change and begun anew with it.</summary>
+    /// <summary>The time for every agent to notice a change and reload its members.</summary>
     private TimeSpan ToNotice => Config.Agent.StateTtl + (10 * Config.Agent.ProbeInterval) + ClusterMembership.LongestDrain;
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
@@ -48,9 +50,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             : throw new PgClusterException(Reason.PlanStale, "the cluster's node list changed after planning") { Target = name };
     }
 
-    /// <summary>
-    /// Under the lock for the moment of the write only: a copy may take hours, and a failover must be possible meanwhile.
-    /// </summary>
+    /// <summary>Holds the lock only for the write, because a base backup may take hours and must not block a failover.</summary>
     protected StepAction WriteLocked(string result, Func<MemberRecord, MemberRecord> change) => async cancellationToken =>
     {
         try
@@ -97,7 +97,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
         return $"{name} is not a synchronous standby";
     }
 
-    /// <summary>Puts back what stood there before this run, unless somebody else has written since.</summary>
+    /// <summary>Restores the record from before this run, unless another client has written it since.</summary>
     protected async Task<string> RevertAsync(CancellationToken cancellationToken)
     {
         if (_written == 0)
@@ -113,13 +113,13 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             }
             catch (PgClusterException e) when (IsSilence(e))
             {
-                // Whether it was written is not known: looked at again, as long as there is time for undoing.
+                // The outcome of the write is unknown. Check again until the undo times out.
                 await Task.Delay(Poll, Time, cancellationToken);
             }
         }
     }
 
-    /// <summary>Waits until nothing is missing; shortly before the step's time is over, the error says what was.</summary>
+    /// <summary>Waits until <paramref name="missing"/> returns null. Fails with its text shortly before the step would time out.</summary>
     protected async Task UntilAsync(TimeSpan budget, Func<IReadOnlyList<NodeReport>, string?> missing, CancellationToken cancellationToken)
     {
         var began = Time.GetTimestamp();

@@ -3,7 +3,7 @@ using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Features.Membership;
 
-/// <summary>Decides whether a cluster may be made where there is none, and which node gets its first server.</summary>
+/// <summary>Decides whether a new cluster may be created, and which node gets its first server.</summary>
 internal static class NewClusterChecks
 {
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, <see cref="Reason.InvalidArgument"/>.</exception>
@@ -35,7 +35,7 @@ internal static class NewClusterChecks
         };
     }
 
-    /// <summary>The node whose server is made first; null when none may lead.</summary>
+    /// <summary>The node whose server is created first; null when every node has no_failover.</summary>
     private static NodeConfig? First(ClusterConfig config, string asked) => asked.Length == 0
         ? config.Nodes.Where(n => !n.NoFailover).OrderByDescending(n => n.Weight).FirstOrDefault()
         : config.Node(asked);

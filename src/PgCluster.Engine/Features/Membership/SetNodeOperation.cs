@@ -2,7 +2,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Membership;
 
-/// <summary>Changes the settings of a member that were asked for; the others stay.</summary>
+/// <summary>Changes the requested options of a member, and keeps the others.</summary>
 internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file, SetNodeRequest request)
     : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
 {

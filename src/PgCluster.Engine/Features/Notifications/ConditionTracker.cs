@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Features.Notifications;
 
-/// <summary>Passes a finding on when it has been the same for several rounds and differs from what was passed on last.</summary>
+/// <summary>Reports a finding when it has been stable for several rounds and differs from the last one reported.</summary>
 internal sealed class ConditionTracker
 {
     /// <summary>A planned failover or a restart is over sooner.</summary>
@@ -9,10 +9,10 @@ internal sealed class ConditionTracker
     private Dictionary<string, bool> _announced = [];
     private Dictionary<string, (bool Holds, int Rounds)> _seen = [];
 
-    /// <summary>True when the beginning of this condition was passed on, and its end was not.</summary>
+    /// <summary>True when the beginning of this condition was reported, and its end was not.</summary>
     public bool IsRaised(string condition) => _announced.GetValueOrDefault(condition);
 
-    /// <summary>Has every condition passed on again, as after a start.</summary>
+    /// <summary>Causes every condition to be reported again, as after a start.</summary>
     public void Forget() => _announced.Clear();
 
     /// <summary>Takes one round's findings and returns the changes.</summary>

@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.Features.Notifications;
 
-/// <summary>What the agents share in etcd about one receiver: its lock, and the last event of each subject that is settled.</summary>
+/// <summary>The agents' shared state in etcd for one receiver: its lock, and the last settled event of each subject.</summary>
 internal sealed class DeliveryLedger(string node, NotificationConfig receiver, TimeSpan leaseTime, IClusterStore store)
 {
     private readonly string _prefix = $"/notified/{receiver.Name}/";
@@ -12,7 +12,7 @@ internal sealed class DeliveryLedger(string node, NotificationConfig receiver, T
     public Task<IStoreLock> LockAsync(CancellationToken cancellationToken) => store.AcquireLockAsync(
         $"/notifying/{receiver.Name}/", new(node, "a notification"), leaseTime, leaseTime + receiver.Timeout, cancellationToken);
 
-    /// <summary>Reads what <see cref="IsNews"/> and <see cref="WasUnconfirmed"/> answer from.</summary>
+    /// <summary>Loads the records that <see cref="IsNews"/> and <see cref="WasUnconfirmed"/> use.</summary>
     public async Task ReadAsync(CancellationToken cancellationToken) =>
         _settled = (await store.ListAsync(_prefix, cancellationToken)).Entries
             .ToDictionary(e => e.Key, e => EngineJson.Read(e.Value, EngineJson.Default.ClusterEvent), StringComparer.Ordinal);

@@ -13,10 +13,10 @@ internal sealed partial class DeliveryQueue(
     private const int MostWaiting = 1000;
     private static readonly TimeSpan StorePause = TimeSpan.FromSeconds(2);
 
-    // An election in etcd is no reason for a copy from every agent.
+    // An election in etcd must not cause every agent to send a duplicate.
     private static readonly TimeSpan StorePatience = TimeSpan.FromSeconds(15);
 
-    // A message that is on its way when the agent stops may finish, or another agent would send it again.
+    // A delivery in progress may finish when the agent stops. Otherwise another agent would send the message again.
     private static readonly TimeSpan ToFinish = TimeSpan.FromSeconds(2);
 
     private readonly Channel<Message> _arrived = Channel.CreateUnbounded<Message>();
@@ -31,7 +31,7 @@ internal sealed partial class DeliveryQueue(
         var isWanted = NotificationRule.Wants(receiver, happened);
         var isShared = !NotificationRule.IsOwnView(happened);
 
-        // The end of a condition is recorded even when it is not sent: otherwise its next beginning would be no news.
+        // The end of a condition is recorded even when it is not sent. Otherwise its recurrence would count as a duplicate.
         if (isWanted || (isShared && happened.Resolved == true))
         {
             _arrived.Writer.TryWrite(new(happened, receiver, time.GetTimestamp()) { IsShared = isShared, IsDone = !isWanted });
@@ -121,7 +121,7 @@ internal sealed partial class DeliveryQueue(
 
     private void Unshare(string error)
     {
-        // Only etcd knows whether a recovery is news, and a recovery can wait.
+        // Only etcd shows whether a recovery must be sent, and a recovery is not urgent.
         var urgent = _waiting.FindAll(m => m is { IsShared: true, IsDone: false } && !NotificationRule.IsRecovery(m.Event));
         urgent.ForEach(m => m.IsShared = false);
         if (urgent.Count > 0)
@@ -169,14 +169,14 @@ internal sealed partial class DeliveryQueue(
         return failed is null ? due.FirstOrDefault() : due.Where(m => m != failed).MinBy(m => m.Attempts);
     }
 
-    /// <summary>Only the first message of a subject is judged: whether the next one is news depends on it.</summary>
+    /// <summary>Checks only the first message of a subject, because it determines whether the next one is a duplicate.</summary>
     private void RemoveSettled()
     {
         var open = new HashSet<string>(StringComparer.Ordinal);
         _waiting.RemoveAll(m => m.IsShared && !open.Contains(m.Subject) && !(ledger.IsNews(m.Event) && open.Add(m.Subject)));
     }
 
-    /// <summary>Returns the result when the receiver is to be left alone for a while; otherwise null.</summary>
+    /// <summary>Returns the result when deliveries to the receiver must pause; otherwise null.</summary>
     private async Task<Delivery?> AttemptAsync(Message message, CancellationToken cancellationToken)
     {
         using var late = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
@@ -216,7 +216,7 @@ internal sealed partial class DeliveryQueue(
         return null;
     }
 
-    /// <summary>No other agent is to send the message after this result. What is left to repeat stays with this agent.</summary>
+    /// <summary>After this result no other agent may send the message. This agent handles any remaining retries.</summary>
     private void Conclude(Message message, Delivery result)
     {
         message.IsDone = true;

@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Features.Notifications;
 
-/// <summary>Which events a receiver gets, and whether another agent has told it already.</summary>
+/// <summary>Decides which events a receiver gets, and whether another agent has already sent one.</summary>
 internal static class NotificationRule
 {
     private static readonly TimeSpan SameChange = TimeSpan.FromMinutes(1);
@@ -15,10 +15,10 @@ internal static class NotificationRule
         or { OperationKind: OperationKinds.Takeover or OperationKinds.StepDown or OperationKinds.Recover }
         or { Condition: not null, Resolved: not true };
 
-    /// <summary>True for the end of a problem, which is news only after its beginning.</summary>
+    /// <summary>True for the end of a problem, which is sent only if its beginning was.</summary>
     public static bool IsRecovery(ClusterEvent happened) => happened is { Resolved: true } or { Health: HealthState.Healthy };
 
-    /// <summary>True for what one agent has observed while it could not use etcd. No other agent has that event.</summary>
+    /// <summary>True for an event that one agent observed while it could not use etcd. No other agent has that event.</summary>
     public static bool IsOwnView(ClusterEvent happened) => happened is { Condition: not null, Actor: not null };
 
     /// <summary>
@@ -28,14 +28,14 @@ internal static class NotificationRule
         ? $"{condition}/{happened.Node}"
         : $"{happened.Kind}/{happened.Pooler ?? happened.Node}";
 
-    // Unknown is also what an agent that is cut off thinks of everybody.
+    // An isolated agent also sees every node as Unknown.
     public static bool Wants(NotificationConfig receiver, ClusterEvent happened) =>
         happened.Health != HealthState.Unknown
         && Subscribes(receiver, happened.Kind)
         && Concerns(receiver, happened)
         && (receiver.OnlyProblems ? IsProblem(happened) : !RepeatsSuspension(receiver, happened));
 
-    /// <summary>Whether it is news after <paramref name="told"/>, the last event of its subject that the receiver got.</summary>
+    /// <summary>Whether the event must be sent after <paramref name="told"/>, the receiver's last event on the same subject.</summary>
     public static bool IsNews(ClusterEvent happened, ClusterEvent? told) => happened.Revision > (told?.Revision ?? 0) && happened switch
     {
         // Each agent concludes a change of health or of a condition independently, at a revision of its own.

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace PgCluster.Engine.Features.Notifications;
 
 /// <summary>
-/// An event as each type of receiver takes it. Reasons and errors are other people's words: they go only where no markup is read.
+/// Formats an event for each type of receiver. Reasons and errors are untrusted text, so they appear only where markup is not interpreted.
 /// </summary>
 internal static class NotificationText
 {
@@ -15,7 +15,7 @@ internal static class NotificationText
     public static string Title(ClusterEvent happened) =>
         Cut(Line($"[{happened.Cluster}] {(NotificationRule.IsProblem(happened) ? "Problem: " : "")}{NotificationTitle.Of(happened)}"), 150);
 
-    /// <summary>What is sent: plain text for a mail, else JSON.</summary>
+    /// <summary>Plain text for mail, otherwise JSON.</summary>
     public static string Body(NotificationType type, ClusterEvent happened) => type switch
     {
         NotificationType.Mail => Facts(happened),

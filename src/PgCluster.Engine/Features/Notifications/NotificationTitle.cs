@@ -4,7 +4,7 @@ using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Engine.Features.Notifications;
 
-/// <summary>Says in one sentence what has happened.</summary>
+/// <summary>Describes an event in one sentence.</summary>
 internal static class NotificationTitle
 {
     public static string Of(ClusterEvent e) => e.Condition is not null ? OfCondition(e) : e.Kind switch

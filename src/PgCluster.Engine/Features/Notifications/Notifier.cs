@@ -4,8 +4,8 @@ using PgCluster.Engine.Features.Events;
 namespace PgCluster.Engine.Features.Notifications;
 
 /// <summary>
-/// Hands the cluster's events to one <see cref="DeliveryQueue"/> for each receiver. Every agent runs one, because the news may be that the
-/// leader is gone.
+/// Passes the cluster's events to one <see cref="DeliveryQueue"/> for each receiver. Every agent runs a notifier, because the event may be
+/// the loss of the leader.
 /// </summary>
 internal sealed partial class Notifier(
     string node, ClusterConfig config, IClusterStore store, INotificationSender sender, TimeProvider time, ILogger logger)
@@ -20,7 +20,7 @@ internal sealed partial class Notifier(
 
     public IReadOnlyList<NotificationCounts> Counts => [.. _queues.Select(q => q.Counts)];
 
-    /// <summary>Works until it is cancelled.</summary>
+    /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         Task[] work =
@@ -41,7 +41,7 @@ internal sealed partial class Notifier(
         {
             if (happened.Kind == ClusterEventKind.Gap)
             {
-                // What was missed is for the agents that saw it to tell.
+                // Missed events are sent by the agents that saw them.
                 return;
             }
 
@@ -61,7 +61,7 @@ internal sealed partial class Notifier(
             }
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
             {
-                // Whatever it is: the next event is to be told all the same.
+                // No error may prevent the delivery of later events.
                 if (said != e.Message)
                 {
                     LogInterrupted(said = e.Message);

@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Features.Notifications;
 /// Asks etcd and every agent once in each health.failover_timeout, and reports unsafe states as events. While etcd is full or unreachable
 /// the watch sees nothing, so this agent then reports what it can observe directly, in its own name.
 /// </summary>
-/// <param name="members">The cluster with its current nodes, or the last known ones, and the way to their agents.</param>
+/// <param name="members">Returns the configuration with the current or last known nodes, and the connections to their agents.</param>
 internal sealed class SafetyMonitor(
     string node, IClusterStore store, Func<CancellationToken, Task<(ClusterConfig Config, IClusterPeers Peers)>> members, TimeProvider time)
 {
@@ -21,7 +21,7 @@ internal sealed class SafetyMonitor(
     private long _revision;
     private bool _storeFailed = true;
 
-    /// <summary>Works until it is cancelled.</summary>
+    /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(Action<ClusterEvent> report, CancellationToken cancellationToken)
     {
         while (true)
@@ -52,7 +52,7 @@ internal sealed class SafetyMonitor(
         }
         else
         {
-            // What is sent without the lock is not recorded, so the records are brought up to date afterwards.
+            // Events sent without the lock are not recorded, so the records are updated afterwards.
             _shared.Forget();
             events.AddRange(Incidents(facts).Select(InOwnName));
         }

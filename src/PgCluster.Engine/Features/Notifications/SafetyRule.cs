@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Features.Notifications;
 /// <summary>Whether a condition holds now, and the evidence.</summary>
 internal sealed record Finding(string Condition, bool Holds, string Evidence);
 
-/// <summary>What <see cref="SafetyRule"/> judges.</summary>
+/// <summary>The inputs of <see cref="SafetyRule"/>.</summary>
 /// <param name="Reports">One for each agent that answered, or that has a report in etcd.</param>
 internal sealed record SafetyFacts(ClusterConfig Config, IReadOnlyList<NodeReport> Reports)
 {
@@ -18,7 +18,7 @@ internal sealed record SafetyFacts(ClusterConfig Config, IReadOnlyList<NodeRepor
     /// <summary>True when commits have waited for a standby since this agent started.</summary>
     public bool WasSynchronous { get; init; }
 
-    /// <summary>The rehearsed election; null when none could be rehearsed.</summary>
+    /// <summary>The result of a simulated election; null when none could be simulated.</summary>
     public ElectionVerdict? Election { get; init; }
 
     public NodeReport[] Primaries => [.. Reports.Where(r => r.Postgres is { Role: NodeRole.Primary, State: NodeState.Running })];

@@ -4,9 +4,9 @@ using PgCluster.Engine.Poolers;
 namespace PgCluster.Engine.Features.Switchover;
 
 /// <summary>
-/// The clients' way through the poolers of a cluster, led to another database or, on the way back, to the cluster's primary again. For one
-/// caller at a time. Disposing resumes the poolers and gives the lock back; what was announced and not switched it leaves to the primary's
-/// agent, which looks whether the pointer was flipped: a caller that goes down may not know.
+/// Points a cluster's poolers to another database or, in a rollback, to the cluster's primary again. Not thread-safe. Disposal resumes the
+/// poolers and releases the lock. It leaves a pending redirect to the primary's agent, which checks whether the cutover has committed,
+/// because a failing caller may not know.
 /// </summary>
 internal sealed class PoolerRoute : IClientRoute
 {
@@ -31,14 +31,12 @@ internal sealed class PoolerRoute : IClientRoute
     private long _stoppedAt;
     private CancellationTokenRegistration _lockLost;
 
-    /// <summary>Makes a route; nothing happens before <see cref="PrepareAsync"/>.</summary>
-    /// <param name="store">The cluster's store.</param>
-    /// <param name="peers">The way to its keepers.</param>
-    /// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
-    /// <param name="redirect">Where to; on the way back, where clients are led now. Its state does not count.</param>
-    /// <param name="holder">user@host of who asks.</param>
-    /// <param name="back">True for the way back to the cluster's primary.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: no pooler could lead there.</exception>
+    /// <summary>Has no effect until <see cref="PrepareAsync"/> is called.</summary>
+    /// <param name="config">The configuration file, which the members in etcd override.</param>
+    /// <param name="redirect">The destination; in a rollback, the redirect in effect. Its state is ignored.</param>
+    /// <param name="holder">The caller, as user@host.</param>
+    /// <param name="back">True for a rollback to the cluster's primary.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: no pooler could use that destination.</exception>
     public PoolerRoute(
         IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, Redirect redirect, string holder, bool back)
     {
@@ -63,14 +61,13 @@ internal sealed class PoolerRoute : IClientRoute
 
     public CancellationToken StopLost => _stopLost.Token;
 
-    /// <summary>What is known of the two servers.</summary>
     public MoveServers Servers { get; init; } = new();
 
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("PrepareAsync has not run yet");
 
     /// <summary>
-    /// Takes the cluster's lock, so that no failover happens meanwhile, looks at every pooler, announces the redirect, and waits until
-    /// every proxy has tried it on paper.
+    /// Acquires the cluster lock to prevent a failover, checks every pooler, announces the redirect, and waits until every proxy has
+    /// completed a dry run of it.
     /// </summary>
     public async Task<string> PrepareAsync(CancellationToken cancellationToken)
     {
@@ -91,7 +88,7 @@ internal sealed class PoolerRoute : IClientRoute
         _standing = Redirect.FromJson(entry?.Value);
         if (_back)
         {
-            // By its run too: after a failover the same database has another address.
+            // Also match by run id, because the same database has another address after a failover.
             if (_standing is not ({ State: RedirectState.Active } or { PointsOutsideCluster: true })
                 || (_standing.Target != _redirect.Target && (_standing.RunId, _standing.Database) != (_redirect.RunId, _redirect.Database)))
             {
@@ -138,7 +135,7 @@ internal sealed class PoolerRoute : IClientRoute
             return $"{_poolers.Names.Count} poolers point to {_redirect}";
         }
 
-        // What an earlier run left pending is replaced: the pointer in the source database names this run by now.
+        // Replace an earlier run's pending redirect, because the move state in the source database already names this run.
         _announced = true;
         var announced = await _store.CommitAsync(
             [new StoreCondition.CreateRevisionIs(_lock.Key, _lock.CreateRevision), RedirectRecord.Unchanged(entry)],
@@ -155,8 +152,8 @@ internal sealed class PoolerRoute : IClientRoute
     }
 
     /// <summary>
-    /// Pauses every pooler at once under leases. From here <c>failover.pause_timeout + failover.migrate_timeout</c> bounds everything up to
-    /// the flip.
+    /// Pauses all poolers in parallel, under leases. The cutover must follow within <c>failover.pause_timeout +
+    /// failover.migrate_timeout</c>.
     /// </summary>
     public async Task<string> StopAsync(CancellationToken cancellationToken)
     {
@@ -165,7 +162,7 @@ internal sealed class PoolerRoute : IClientRoute
         _stopped = true;
         _stoppedAt = _time.GetTimestamp();
 
-        // Counted from before the keepers count: it is over before the first of them lets clients through.
+        // This timer starts before those of the pooler controllers, so it expires before any pooler resumes.
         _stopLost.CancelAfter(options.PauseTimeout + options.MigrateTimeout);
         _lockLost = held.Lost.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _stopLost);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopLost.Token);
@@ -189,12 +186,10 @@ internal sealed class PoolerRoute : IClientRoute
             $"{Poolers.Names.Count} poolers paused for at most {options.PauseExpiry.TotalSeconds:0.###} s");
     }
 
-    /// <summary>
-    /// Puts the redirect into force, or takes it away on the way back, and returns when every pooler itself says that it leads there.
-    /// </summary>
+    /// <summary>Activates the redirect, or removes it in a rollback. Returns when every pooler reports the new destination.</summary>
     public async Task<string> SwitchAsync(CancellationToken cancellationToken)
     {
-        // Before anything can fail: the pointer is flipped, so from here on the announcement must not be taken back.
+        // Set before anything can fail. The cutover has committed, so the redirect must not be withdrawn.
         _switched = true;
         if (!_back)
         {
@@ -212,7 +207,7 @@ internal sealed class PoolerRoute : IClientRoute
     }
 
     /// <summary>
-    /// Takes back what was announced and not switched, resumes every pooler and gives the lock back; tries all of it whatever fails.
+    /// Withdraws a pending redirect, resumes every pooler and releases the lock. Each is attempted even if another fails.
     /// </summary>
     public async Task<string> ReleaseAsync(CancellationToken cancellationToken)
     {
@@ -276,7 +271,7 @@ internal sealed class PoolerRoute : IClientRoute
             + (silent.Count > 0 ? $"; not confirmed by {string.Join(", ", silent)}" : "");
     }
 
-    /// <summary>The server that poolers lead to under a redirect, or under none.</summary>
+    /// <summary>The server that the poolers point to with this redirect, or without one.</summary>
     private async Task<PrimaryAddress> ServerOfAsync(Redirect? redirect, CancellationToken cancellationToken) =>
         redirect is { InCluster: false } ? redirect.Target.Address
         : PrimaryAddress.TryParse((await _store.GetAsync(_keys.Primary, cancellationToken))?.Value, out var primary) ? primary

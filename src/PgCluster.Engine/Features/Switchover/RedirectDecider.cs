@@ -6,7 +6,6 @@ namespace PgCluster.Engine.Features.Switchover;
 /// </summary>
 internal static class RedirectDecider
 {
-    /// <summary>The action to take on <paramref name="redirect"/>.</summary>
     /// <param name="redirect">The redirect as stored in etcd.</param>
     /// <param name="pointer">The move state in the source database; null when it has none.</param>
     /// <param name="unattended">How long the cluster lock has been free.</param>

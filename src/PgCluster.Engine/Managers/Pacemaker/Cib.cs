@@ -6,18 +6,17 @@ using System.Xml.XPath;
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// Pacemaker's cluster information base, as far as it is about PostgreSQL: who is a member, what the resource agents say of their servers,
-/// and what stands in the way of a failover. It is read from what <c>cibadmin --query --local</c> prints; schemas of Pacemaker 1.1 to 3.0
-/// are understood.
+/// The parts of Pacemaker's cluster information base (CIB) that concern PostgreSQL: members, server states and obstacles to a failover. It
+/// is parsed from the output of <c>cibadmin --query --local</c>. The schemas of Pacemaker 1.1 to 3.0 are supported.
 /// </summary>
 internal sealed record Cib
 {
     private XElement? _document;
 
-    /// <summary>Whether the partition that this was read in may decide anything.</summary>
+    /// <summary>Applies to the partition in which the CIB was read.</summary>
     public required bool HasQuorum { get; init; }
 
-    /// <summary>Whether Pacemaker leaves all resources alone (<c>maintenance-mode</c>).</summary>
+    /// <summary>Pacemaker's <c>maintenance-mode</c>, in which it manages no resources.</summary>
     public required bool InMaintenance { get; init; }
 
     /// <summary>
@@ -35,19 +34,16 @@ internal sealed record Cib
     /// <summary>The resources of the agent ocf:heartbeat:pgsql, in their order.</summary>
     public required IReadOnlyList<PgsqlResource> Servers { get; init; }
 
-    /// <summary>Location constraints that moving a resource by hand leaves behind (<c>cli-prefer-…</c>, <c>cli-ban-…</c>).</summary>
+    /// <summary>Location constraints left by a manual resource move (<c>cli-prefer-…</c>, <c>cli-ban-…</c>).</summary>
     public required IReadOnlyList<CibConstraint> Moves { get; init; }
 
-    /// <summary>
-    /// Names of the nodes that an XPath selects: elements that bear a node's name (<c>uname</c>), or failing that its id.
-    /// </summary>
+    /// <summary>The names of the nodes that an XPath selects. An element matches a node by <c>uname</c>, or else by id.</summary>
     /// <param name="xpath">XPath 1.0 over the whole document.</param>
     public IReadOnlySet<string> Select(string xpath) => (_document?.XPathSelectElements(xpath) ?? [])
         .Select(e => Nodes.FirstOrDefault(n => n.Name == Text(e, "uname")) ?? Nodes.FirstOrDefault(n => n.Id == Text(e, "id")))
         .OfType<CibNode>().Select(n => n.Name).ToHashSet(StringComparer.Ordinal);
 
-    /// <summary>Reads a document.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: it is no cluster information base.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: the document is not a CIB.</exception>
     public static Cib Parse(string xml)
     {
         XElement cib;
@@ -104,7 +100,7 @@ internal sealed record Cib
             Id = Text(node, "id"),
             Name = Text(node, "uname"),
 
-            // Up to 2.1.6 these two are words, later the second since which it is so.
+            // These two attributes are keywords up to Pacemaker 2.1.6, and timestamps in later versions.
             IsOnline = state is not null && IsOn(Text(state, "in_ccm")) && IsOn(Text(state, "crmd")),
             InStandby = IsTrue(configured.GetValueOrDefault("standby")) || IsTrue(transient.GetValueOrDefault("standby")),
             Attributes = configured,
@@ -116,7 +112,7 @@ internal sealed record Cib
             value is "true" or "online" || (long.TryParse(value, CultureInfo.InvariantCulture, out var since) && since > 0);
     }
 
-    /// <summary>What the resource agents said when an action failed last, by resource.</summary>
+    /// <summary>The exit reason of each resource's last failed action.</summary>
     private static Dictionary<string, string> ExitReasons(XElement? state) => (state?.Descendants("lrm_resource") ?? [])
         .Select(r => (Resource: Text(r, "id").Split(':')[0],
             Failed: r.Elements("lrm_rsc_op").Where(o => Text(o, "exit-reason").Length > 0).MaxBy(When)))
@@ -129,7 +125,7 @@ internal sealed record Cib
     private static bool IsPgsql(XElement resource) =>
         Text(resource, "class") == "ocf" && Text(resource, "provider") == "heartbeat" && Text(resource, "type") == "pgsql";
 
-    /// <summary>What a primitive is made from, which then says its class and type; null for one that says so itself.</summary>
+    /// <summary>The template that supplies a primitive's class and type; null when it has none.</summary>
     private static XElement? TemplateOf(XElement primitive) => Text(primitive, "template") is { Length: > 0 } name
         ? primitive.Ancestors("resources").Elements("template").FirstOrDefault(t => Text(t, "id") == name)
         : null;
@@ -153,7 +149,7 @@ internal sealed record Cib
         };
     }
 
-    /// <summary>Names and values of every set of attributes right below an element.</summary>
+    /// <summary>The names and values in the attribute sets directly below an element.</summary>
     private static Dictionary<string, string> Pairs(XElement? element, string? set = null)
     {
         var pairs = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -168,14 +164,14 @@ internal sealed record Cib
 
     private static string Text(XElement element, string attribute) => element.Attribute(attribute)?.Value ?? "";
 
-    /// <summary>What Pacemaker takes for true.</summary>
+    /// <summary>Pacemaker's spellings of true.</summary>
     private static bool IsTrue(string? value) => value?.ToLowerInvariant() is "true" or "on" or "yes" or "y" or "1";
 }
 
-/// <summary>A node of Pacemaker's.</summary>
+/// <summary>A Pacemaker node.</summary>
 internal sealed record CibNode
 {
-    /// <summary>Its id, which corosync knows it by too.</summary>
+    /// <summary>Also the node's id in corosync.</summary>
     public required string Id { get; init; }
 
     public required string Name { get; init; }
@@ -183,28 +179,28 @@ internal sealed record CibNode
     /// <summary>Whether it is a member now and its controller answers.</summary>
     public required bool IsOnline { get; init; }
 
-    /// <summary>Whether it was told to run nothing, for good or until its next start.</summary>
+    /// <summary>Whether it is in standby mode, permanently or until its next start.</summary>
     public required bool InStandby { get; init; }
 
-    /// <summary>Its attributes that outlive it: what they say of the server may be about a node that is gone.</summary>
+    /// <summary>The permanent attributes. They remain when the node goes offline, so they may be stale.</summary>
     public required IReadOnlyDictionary<string, string> Attributes { get; init; }
 
-    /// <summary>Its attributes of this life: they are gone when it is.</summary>
+    /// <summary>The attributes that are deleted when the node goes offline.</summary>
     public required IReadOnlyDictionary<string, string> Transient { get; init; }
 
-    /// <summary>Why an action of a resource failed here last, in the words of its agent.</summary>
+    /// <summary>The exit reason of each resource's last failed action on this node.</summary>
     public required IReadOnlyDictionary<string, string> ExitReasons { get; init; }
 }
 
 /// <summary>PostgreSQL as Pacemaker runs it.</summary>
-/// <param name="Name">The primitive; the attributes of the nodes begin with it.</param>
+/// <param name="Name">The primitive's id, which is the prefix of its node attributes.</param>
 /// <param name="Group">
-/// The clone around it, promotable or of the old kind <c>master</c>, which is what is moved; null when its instances cannot be promoted.
+/// The enclosing promotable <c>clone</c> or legacy <c>master</c> resource, to which a move applies; null when it is not promotable.
 /// </param>
 /// <param name="TemporaryDirectory">Where the agent keeps its lock file, on every node (<c>tmpdir</c>).</param>
 /// <param name="DataDirectory">The server's data directory, on every node (<c>pgdata</c>).</param>
 internal sealed record PgsqlResource(string Name, string? Group, string TemporaryDirectory, string DataDirectory)
 {
-    /// <summary>True when the resource agent has commits wait for a standby (<c>rep_mode</c>): it promotes nobody else.</summary>
+    /// <summary>True when <c>rep_mode</c> is synchronous. The resource agent then promotes only a synchronous standby.</summary>
     public bool IsSynchronous { get; init; }
 }

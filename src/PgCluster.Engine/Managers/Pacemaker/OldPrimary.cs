@@ -3,29 +3,27 @@ using PgCluster.Engine.Replication;
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// Brings the server of an old primary back as a standby. The resource agent leaves a lock file wherever a server was the primary and was
-/// not the last to stop, and does not start it while that is there, after a planned failover too. Where it is proven that the new primary
-/// has everything this server has, the file says nothing any more.
+/// Restarts an old primary as a standby. The resource agent leaves a lock file on a primary that was not the last server to stop, even in a
+/// planned failover, and does not start it while the file exists. Removing the file is safe if the new primary has all of its WAL.
 /// </summary>
 internal sealed class OldPrimary(PacemakerContext node)
 {
     private string? _said;
 
-    // The file is gone and Pacemaker has not been told yet.
+    // The lock file was removed, but the resource has not been refreshed yet.
     private bool _owesRefresh;
 
-    // Pacemaker may have found the server down, and counted that as a failure, just before it was told to look again.
+    // Just before the refresh, Pacemaker may have found the server down and counted a failure.
     private bool _mayHaveFailed;
 
-    /// <summary>Whether there is something to do here.</summary>
-    /// <param name="look">What Pacemaker says.</param>
+    /// <summary>Whether this node's server is an old primary that waits to be restarted.</summary>
     /// <param name="own">The server of this node.</param>
     public bool IsDue(PacemakerSnapshot look, PostgresStatus own) =>
         look is { Roles.Primary: { } primary, Report.InMaintenance: false } && primary.Node.Name != node.Self.Name && own.PostmasterPid == 0
         && (look.Report.LockFile || _owesRefresh)
         && look.Report.Of(node.Self.Name) is { IsOnline: true, InStandby: false };
 
-    /// <summary>Does it when it is due. Says once why it cannot be done.</summary>
+    /// <summary>Restarts the old primary when that is due. Logs an obstacle only once.</summary>
     public async Task ReconcileAsync(PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
     {
         if (_mayHaveFailed && look.Roles is { } roles && own is { Role: NodeRole.Standby, State: NodeState.Running })
@@ -64,8 +62,8 @@ internal sealed class OldPrimary(PacemakerContext node)
         }
     }
 
-    /// <summary>Removes the lock file of a server that is proven clean, and has Pacemaker try again. Returns what was done.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NodeNeeded"/>: it is not clean; nothing was done.</exception>
+    /// <summary>Removes the lock file of a server that has not diverged, and has Pacemaker retry. Returns the step's detail.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNeeded"/>: the server needs a repair; nothing was changed.</exception>
     public async Task<string> SettleAsync(PacemakerRoles roles, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         var proven = "there was no lock file to remove";

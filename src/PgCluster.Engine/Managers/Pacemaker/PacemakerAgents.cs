@@ -1,17 +1,15 @@
 namespace PgCluster.Engine.Managers.Pacemaker;
 
-/// <summary>
-/// What is asked of Pacemaker works from every node: the agent of one is asked, and the others' where that is not ours or does not answer.
-/// </summary>
+/// <summary>Sends a Pacemaker request through any node. An agent that does not respond, or is not PgCluster's, is skipped.</summary>
 internal sealed class PacemakerAgents(Func<string, IPacemakerAgent> agentOf, ClusterConfig config)
 {
     public IPacemakerAgent Of(string node) => agentOf(node);
 
-    /// <summary>Asks one agent after the other until one does it.</summary>
+    /// <summary>Tries the agents in turn until one succeeds.</summary>
     /// <param name="first">The node whose agent is asked first.</param>
-    /// <param name="call">What is asked; asking twice has to be the same as asking once.</param>
+    /// <param name="call">The request, which must be idempotent.</param>
     /// <exception cref="PgClusterException">
-    /// What the first agent of ours said that has it refused; where none is ours or answers, why the first did not.
+    /// The first refusal by a PgCluster agent or, if none responds, the error of the first node.
     /// </exception>
     public async Task<T> AnyAsync<T>(string first, Func<IPacemakerAgent, Task<T>> call)
     {
@@ -32,11 +30,11 @@ internal sealed class PacemakerAgents(Func<string, IPacemakerAgent> agentOf, Clu
     }
 
     /// <summary>
-    /// Has the constraint of a move taken back by whoever can. The agent that asked for it may be gone with its host, and then answers
-    /// nothing at all: whoever is late is asked again after the others, for longer.
+    /// Removes a move's constraint through any agent. The agent that requested the move may be down with its host, so an agent that times
+    /// out is retried after the others, with a longer timeout.
     /// </summary>
     /// <param name="first">The node whose agent is asked first.</param>
-    /// <exception cref="PgClusterException">Nobody could, and why the first could not.</exception>
+    /// <exception cref="PgClusterException">Every agent failed. This is the first error.</exception>
     public async Task ClearMoveAsync(TimeProvider time, string first, CancellationToken cancellationToken)
     {
         PgClusterException? failure = null;
@@ -68,7 +66,7 @@ internal sealed class PacemakerAgents(Func<string, IPacemakerAgent> agentOf, Clu
             failure) { Target = first };
     }
 
-    /// <summary>As <see cref="AnyAsync{T}"/>, for what has no answer.</summary>
+    /// <summary>Like <see cref="AnyAsync{T}"/>, for a request without a result.</summary>
     public Task AnyAsync(string first, Func<IPacemakerAgent, Task> call) => AnyAsync(first, async agent =>
     {
         await call(agent);

@@ -3,12 +3,11 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Managers.Pacemaker;
 
-/// <summary>What is wrong with Pacemaker, or will be in the way of the next failover.</summary>
+/// <summary>Finds faults of Pacemaker and obstacles to the next failover.</summary>
 internal static class PacemakerCheckup
 {
     internal const string EndMaintenance = "run Resume-PgCluster, or clear maintenance-mode with crm_attribute if PgCluster did not set it";
 
-    /// <summary>Every check, where Pacemaker is the manager.</summary>
     public static IEnumerable<PreflightCheck> Run(ClusterView view)
     {
         foreach (var node in view.Nodes.Where(n => n.Pacemaker is { Error: not null }))
@@ -63,7 +62,7 @@ internal static class PacemakerCheckup
         }
     }
 
-    /// <summary>Whether what an earlier move left decides where the primary may be.</summary>
+    /// <summary>Checks that no constraint of an earlier move restricts the primary's location.</summary>
     public static IEnumerable<PreflightCheck> Moves(PacemakerReport pacemaker)
     {
         yield return pacemaker.Moves.Count == 0

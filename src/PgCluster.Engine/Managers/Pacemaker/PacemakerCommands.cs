@@ -5,7 +5,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Managers.Pacemaker;
 
-/// <summary>What an agent does for others where Pacemaker is the manager.</summary>
+/// <summary>The requests that an agent serves when Pacemaker is the manager.</summary>
 internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
 {
     private static readonly TimeSpan BetweenProbes = TimeSpan.FromMilliseconds(20);
@@ -26,7 +26,7 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
 
     public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken)
     {
-        // A Pacemaker that is slow must not make its agent look dead: then what was seen last counts, and soon that it is slow.
+        // A slow Pacemaker must not make the agent appear dead. The last snapshot is used until the query finishes or times out.
         var (asked, observed) = (_node.Config.Failover.HealthCheckTimeout, _node.Config.Health.ProbeTimeout);
         var late = Task.Delay((asked < observed ? asked : observed) / 2, _node.Time, cancellationToken);
         var look = _node.LookAsync(cancellationToken);
@@ -107,12 +107,13 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     public async Task<CibNode?> FindSynchronousAsync(CancellationToken cancellationToken) =>
         (await _node.RolesAsync(cancellationToken)).Synchronous?.Node;
 
-    /// <summary>The address that a node would be published by.</summary>
+    /// <summary>The address that is published when the node is the primary.</summary>
     public Task<string> GetAddressAsync(CibNode node, CancellationToken cancellationToken) =>
         _publisher.AddressOfAsync(node, cancellationToken);
 
     /// <summary>
-    /// As <see cref="MoveAsync"/>, for a client that holds the cluster's lock and has no operation of its own: while that lock stands.
+    /// Like <see cref="MoveAsync"/>, for a client that holds the cluster lock without an operation. The constraint lasts as long as the
+    /// lock.
     /// </summary>
     /// <returns>The lock's key.</returns>
     public async Task<string> MoveForLockHolderAsync(string target, CancellationToken cancellationToken)
@@ -133,7 +134,7 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         return await _rejoin.RunAsync(operation, _node.Known(upstream), order, cancellationToken);
     }
 
-    /// <summary>The roles at this moment, where <paramref name="target"/> is the standby that may be promoted.</summary>
+    /// <summary>Returns the current roles. Throws unless <paramref name="target"/> is a synchronous standby.</summary>
     private async Task<PacemakerRoles> MovableAsync(string target, CancellationToken cancellationToken)
     {
         var roles = await _node.RolesAsync(cancellationToken);
@@ -150,8 +151,8 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     }
 
     /// <summary>
-    /// The promotion of a node whose agent does not tell: Pacemaker has it as the primary, it accepts writes at its address, and that is
-    /// published, by its own agent or by this one.
+    /// Waits for another node's promotion without asking its agent. Pacemaker must report it as the primary, it must accept writes, and its
+    /// own agent or this one must have published its address.
     /// </summary>
     private async Task<Promotion> WaitForOtherAsync(string node, CancellationToken cancellationToken)
     {
@@ -164,7 +165,7 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
             var look = await _node.LookAsync(cancellationToken);
             if (look.Roles?.Primary is { } primary && primary.Node.Name == node)
             {
-                // Who is not let in to ask has Pacemaker's word, which comes after the promotion.
+                // If the server refuses the login, Pacemaker's report is enough, because it follows the promotion.
                 var answer = await _node.Servers.LookAsync(known, _node.Config.Pacemaker.QueryTimeout, cancellationToken);
                 if (answer.Answer is ServerAnswer.Writes or ServerAnswer.Refused)
                 {
@@ -185,7 +186,7 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         }
     }
 
-    /// <summary>A promotion that Pacemaker will not bring about is not waited for.</summary>
+    /// <summary>Throws when Pacemaker will not complete the promotion.</summary>
     private static void RefuseHopeless(PacemakerSnapshot look, string node)
     {
         if (look.Roles?.Servers.FirstOrDefault(s => s.Node.Name == node) is { } server

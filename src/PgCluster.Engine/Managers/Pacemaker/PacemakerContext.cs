@@ -3,7 +3,7 @@ using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Managers.Pacemaker;
 
-/// <summary>What the parts of an agent under Pacemaker share: its node's ports, and what it has seen last.</summary>
+/// <summary>The state that the parts of an agent share under Pacemaker: the node's ports and the last snapshot.</summary>
 internal sealed class PacemakerContext(
     NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store,
     TimeProvider time, ILogger logger, string version, string machine)
@@ -11,19 +11,18 @@ internal sealed class PacemakerContext(
 {
     private volatile PacemakerSnapshot? _look;
 
-    /// <summary>Asks the servers of other nodes.</summary>
+    /// <summary>Probes the servers of other nodes.</summary>
     public IServerProbe Servers => servers;
 
     public IPacemaker Pacemaker => pacemaker;
 
-    /// <summary>Pacemaker as last seen; null before the first look.</summary>
+    /// <summary>The last snapshot; null before the first.</summary>
     public PacemakerSnapshot? Seen => _look;
 
-    /// <summary>Looks at Pacemaker.</summary>
     public async Task<PacemakerSnapshot> LookAsync(CancellationToken cancellationToken) =>
         _look = await PacemakerSnapshot.TakeAsync(Pacemaker, Config.Pacemaker, cancellationToken);
 
-    /// <summary>Looks at Pacemaker for an order, which needs the roles.</summary>
+    /// <summary>Queries Pacemaker for the current roles.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NoQuorum"/>, <see cref="Reason.PacemakerUnavailable"/>.</exception>
     public async Task<PacemakerRoles> RolesAsync(CancellationToken cancellationToken)
     {

@@ -2,12 +2,12 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Engine.Managers.Pacemaker;
 
-/// <summary>A node whose configuration names no data directory has the one of Pacemaker's resource (<c>pgdata</c>).</summary>
+/// <summary>Defaults a node's data directory to the <c>pgdata</c> of Pacemaker's resource.</summary>
 internal static class PacemakerDataDirectory
 {
-    /// <summary>The node with its data directory. Pacemaker may come up after its agent: it is waited for.</summary>
+    /// <summary>Returns the node with its data directory. Waits for Pacemaker, which may start after the agent.</summary>
     /// <exception cref="PgClusterException">
-    /// The node has none, and Pacemaker cannot be asked, or does not know which resource is meant; the reason is that of the question.
+    /// No data directory is configured, and the query failed or did not identify the resource. The reason is that of the query.
     /// </exception>
     public static async Task<NodeConfig> CompleteAsync(
         NodeConfig node, IPacemaker pacemaker, PacemakerConfig options, TimeProvider time, ILogger logger,

@@ -3,9 +3,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Managers.Pacemaker;
 
-/// <summary>
-/// The failover where Pacemaker moves the primary: it is asked, and waited for. Whatever becomes of it, the constraint goes.
-/// </summary>
+/// <summary>The planned failover under Pacemaker. It requests the move, waits for it, and always removes the constraint.</summary>
 internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest request, PacemakerAgents agents)
     : FailoverOperation(cluster, request)
 {
@@ -33,7 +31,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         var (from, isPgcm) = (view.Primary!.Name, view.Primary.IsPgcm);
 
-        // Where Pacemaker runs nothing there is nobody to wait for; nor is there where nobody removes the lock file.
+        // Skip nodes on which Pacemaker runs nothing, and an old primary whose agent does not remove the lock file.
         string[] standbys = [.. view.Nodes
             .Where(n => n.Name != target && n.Answers && (n.Name != from || !isPgcm)
                 && view.Pacemaker?.Of(n.Name) is { IsOnline: true, InStandby: false })
@@ -64,7 +62,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             standbys, Options.FollowTimeout, ct => SettleAsync(standbys, ct));
     }
 
-    /// <summary>What Pacemaker itself says that it would do.</summary>
+    /// <summary>Reports Pacemaker's own simulation of the move.</summary>
     private async Task<PreflightCheck> SimulateAsync(string target, CancellationToken cancellationToken)
     {
         const string Name = PreflightCheck.PacemakerWouldDo;
@@ -97,7 +95,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
                 var target = Of(nodes, Target.Name);
                 RefuseChanged(Of(nodes, Plan.From!), target);
 
-                // Where the target's agent does not say what Pacemaker has, any other does: nobody else is asked for the move either.
+                // pgsql-cluster-manager's agent does not report Pacemaker's state, so another agent is used, as for the move.
                 seen = target.IsPgcm ? nodes.Select(n => n.Pacemaker).FirstOrDefault(p => p is { Error: null }) : target.Pacemaker;
                 if (seen is { Error: null } && seen.Primary == Plan.From && seen.Synchronous == Target.Name)
                 {
@@ -112,7 +110,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
                     throw Stale(seen, null);
                 }
 
-                // Its resource agent names nobody while it takes note of a standby that has come or gone.
+                // The resource agent briefly names no synchronous standby when a standby connects or disconnects.
                 await Task.Delay(BetweenLooks, Time, cancellationToken);
             }
         }
@@ -145,7 +143,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
 
     private async Task<string> MoveAsync(CancellationToken cancellationToken)
     {
-        // From here it is Pacemaker's to say.
+        // From here on, Pacemaker decides which node is the primary.
         (_asked, Primary) = (true, null);
         await agents.AnyAsync(Target.Name, agent => agent.MoveAsync(Token, Target.Name, cancellationToken));
         return $"Pacemaker was asked to move the primary to {Target.Name}";
@@ -171,8 +169,8 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     }
 
     /// <summary>
-    /// Until there is a primary that Pacemaker and the store agree on: the old one, or the target after all. The poolers are led to it
-    /// before they are resumed.
+    /// Waits until Pacemaker and etcd agree on a primary, which may be the old one or the target. The poolers are repointed to it before
+    /// they are resumed.
     /// </summary>
     private async Task<string> UndoMoveAsync(CancellationToken cancellationToken)
     {
@@ -192,7 +190,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     }
 
     /// <summary>
-    /// By any agent. Where nobody was promoted the target may be gone with its host, and poolers are paused while it is waited for.
+    /// Uses any agent. If no node was promoted, the target's host may be down, and waiting for it would prolong the pause.
     /// </summary>
     private async Task<string> ClearAsync(CancellationToken cancellationToken)
     {
@@ -263,7 +261,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         return node.Name != Plan.From || node.Pacemaker?.Of(node.Name) is not { Failures.Count: > 0 };
     }
 
-    /// <summary>It has to have stopped first, which Pacemaker sees to.</summary>
+    /// <summary>First waits until Pacemaker has stopped the old primary.</summary>
     private async Task<string> BringBackAsync(string name, CancellationToken cancellationToken)
     {
         await Time.WaitWhileAsync(

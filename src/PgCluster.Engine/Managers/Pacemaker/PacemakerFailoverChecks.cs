@@ -5,8 +5,8 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// Decides whether a planned failover may be asked of Pacemaker. Pure. The target is the standby that Pacemaker has as the synchronous one,
-/// and no other: its resource agent promotes nobody else. A primary that is gone Pacemaker replaces by itself.
+/// Decides whether Pacemaker may be asked for a planned failover. It is a pure function of the view. The target must be Pacemaker's
+/// synchronous standby, because the resource agent promotes no other. Pacemaker replaces a failed primary automatically.
 /// </summary>
 internal static class PacemakerFailoverChecks
 {
@@ -34,7 +34,7 @@ internal static class PacemakerFailoverChecks
         };
     }
 
-    /// <summary>As for any planned failover, and Pacemaker has to have the node as the synchronous standby.</summary>
+    /// <summary>In addition to the usual requirements, Pacemaker must report the node as the synchronous standby.</summary>
     private static IReadOnlyList<CandidateVerdict> Candidates(ClusterView view, FailoverConfig options)
     {
         var judged = CandidateRule.Judge([.. view.Nodes.Select(n => AsFarAsKnown(view, n))], view.Primary, false, options.MaxLag)
@@ -52,8 +52,8 @@ internal static class PacemakerFailoverChecks
     }
 
     /// <summary>
-    /// Of a standby whose agent, or whose primary's, says nothing, Pacemaker's word counts: one that is synchronous has received every
-    /// commit. What it has to replay is not known.
+    /// Relies on Pacemaker when the agent of the standby or of the primary reports no status. A synchronous standby has received every
+    /// commit, but its replay lag is unknown.
     /// </summary>
     private static NodeObservation AsFarAsKnown(ClusterView view, NodeObservation node) => !IsUntold(view, node) ? node : node with
     {
@@ -68,7 +68,7 @@ internal static class PacemakerFailoverChecks
 
     private static bool IsUntold(ClusterView view, NodeObservation node) => node.IsPgcm || view.Primary is { IsPgcm: true };
 
-    /// <summary>Somebody has to read Pacemaker, and to be asked for the move.</summary>
+    /// <summary>At least one PgCluster agent is needed to query Pacemaker and request the move.</summary>
     private static PreflightCheck? NobodyOfOurs(ClusterView view) =>
         view.Nodes.Any(n => n.IsPgcm) && view.Nodes.All(n => n.Postgres is null)
             ? new("AgentOfOurs", CheckStatus.Failed,
@@ -78,7 +78,7 @@ internal static class PacemakerFailoverChecks
                 Reason.ForeignAgent)
             : null;
 
-    /// <summary>What pgsql-cluster-manager's agents do not say or do, of each.</summary>
+    /// <summary>Warns of the limitations of each node that runs the pgsql-cluster-manager agent.</summary>
     private static IEnumerable<PreflightCheck> Pgcm(ClusterView view, NodeObservation primary) =>
         view.Nodes.Where(n => n.IsPgcm).Select(n => new PreflightCheck(
             "AgentOfOurs", CheckStatus.Warning,
@@ -88,7 +88,7 @@ internal static class PacemakerFailoverChecks
                 : $"{n.Name} runs the pgsql-cluster-manager agent, so its state is known only through Pacemaker ({n.Node.Evidence})",
             $"replace pgcm supervise with pgcluster supervise on {n.Name}", Reason.ForeignAgent));
 
-    /// <summary>What only an agent of ours could look at on the primary.</summary>
+    /// <summary>Reports the checks that cannot run without a PgCluster agent on the primary.</summary>
     private static IEnumerable<PreflightCheck> UnseenOnPrimary(NodeObservation primary, FailoverRequest request)
     {
         var why = $"the pgsql-cluster-manager agent on {primary.Name} does not report";

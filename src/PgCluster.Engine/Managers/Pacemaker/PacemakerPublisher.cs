@@ -1,19 +1,18 @@
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// Keeps the primary's address in the store as Pacemaker has it: a change is written at once, and a key that somebody deleted or changed by
-/// hand is written again. Every agent does this; each write requires that the key is as it was before Pacemaker was asked, so that an agent
-/// which was held up cannot write an old primary over a new one.
+/// Publishes the address of Pacemaker's primary in etcd. A change is written at once, and a key that was deleted or edited is restored.
+/// Every agent does this. A write requires that the key is unchanged since before Pacemaker was queried, so that a delayed agent cannot
+/// overwrite a new primary with an old one.
 /// </summary>
 internal sealed class PacemakerPublisher(PacemakerContext node)
 {
-    /// <summary>The key as it stands now: read before Pacemaker is asked.</summary>
+    /// <summary>Reads the key. Call this before querying Pacemaker.</summary>
     public Task<StoreEntry?> ReadAsync(CancellationToken cancellationToken) => node.Store.GetAsync(node.Keys.Primary, cancellationToken);
 
-    /// <summary>Writes the key where it is not as Pacemaker has it.</summary>
-    /// <param name="before">The key as it stood before the look.</param>
-    /// <param name="look">What Pacemaker says.</param>
-    /// <param name="own">The server of this node: as the primary it is published once it accepts writes, and not before.</param>
+    /// <summary>Writes the key if it differs from Pacemaker's primary.</summary>
+    /// <param name="before">The key as read before the snapshot.</param>
+    /// <param name="own">This node's server, which is published only once it accepts writes.</param>
     public async Task ReconcileAsync(StoreEntry? before, PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
     {
         if (look.Roles?.Primary is { } primary
@@ -23,9 +22,8 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
         }
     }
 
-    /// <summary>Writes the address of the primary where the key says another.</summary>
-    /// <param name="before">The key as it stood before Pacemaker was asked; when it has changed since, nothing is written.</param>
-    /// <param name="primary">Whom Pacemaker has as the primary.</param>
+    /// <summary>Writes the primary's address if the key has another value.</summary>
+    /// <param name="before">The key as read before Pacemaker was queried. If it has changed since, nothing is written.</param>
     public async Task WriteAsync(StoreEntry? before, CibNode primary, CancellationToken cancellationToken)
     {
         var address = await AddressOfAsync(primary, cancellationToken);
@@ -45,7 +43,7 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     }
 
     /// <summary>Publishes this node, whose server accepts writes since Pacemaker promoted it.</summary>
-    /// <returns>The address and the revision it stands at.</returns>
+    /// <returns>The address and its etcd revision.</returns>
     public async Task<(string Address, long Revision)> PublishSelfAsync(CancellationToken cancellationToken)
     {
         var address = new PrimaryAddress(node.Self.Host, node.Self.Port).ToString();
@@ -54,9 +52,7 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
         return (address, revision);
     }
 
-    /// <summary>
-    /// The address that a node is published by: as the configuration has it, or, of a node that it does not name, as corosync does.
-    /// </summary>
+    /// <summary>The node's configured address, or its corosync address if it is not in the configuration.</summary>
     public async Task<string> AddressOfAsync(CibNode primary, CancellationToken cancellationToken) =>
         node.Config.Nodes.FirstOrDefault(n => n.Name == primary.Name) is { } known
             ? new PrimaryAddress(known.Host, known.Port).ToString()

@@ -4,8 +4,8 @@ using PgCluster.Engine.Replication;
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// Brings a node's server back as a standby where that takes more than a start: what only it has is taken back, or it starts from a new
-/// copy. Pacemaker runs nothing on the node meanwhile, and starts the server at the end.
+/// Rejoins a server as a standby when it must be rewound or reinitialized. Pacemaker runs nothing on the node meanwhile, and starts the
+/// server at the end.
 /// </summary>
 internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cleanups, OldPrimary oldPrimary)
 {
@@ -48,7 +48,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         }
         catch (PgClusterException)
         {
-            // The lock file of a server that is not as it should be keeps Pacemaker from starting it.
+            // The lock file keeps Pacemaker from starting a server that was not repaired.
             await cleanups.RevertAsync(standby, cancellationToken);
             throw;
         }
@@ -69,12 +69,12 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 
-    /// <summary>Null when it did not help, and a new copy may.</summary>
+    /// <summary>Null when the rewind failed and a base backup is allowed instead.</summary>
     private async Task<RejoinResult?> RewindAsync(
         RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, CancellationToken cancellationToken)
     {
-        // The resource agent removes its own where a server was the last of its partition, and would start what is half rewound when this
-        // agent dies.
+        // The resource agent removes its lock file if the server was the last in its partition. Without the file, it would start a
+        // half-rewound server if this agent died.
         node.Pacemaker.CreateLockFile(resource.TemporaryDirectory);
         try
         {
@@ -95,7 +95,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         await WaitAsync("start", s => s.State == NodeState.Running, cancellationToken);
     }
 
-    /// <summary>Both may have begun after the plan was made.</summary>
+    /// <summary>Maintenance mode or standby mode may have begun since planning.</summary>
     private void RefuseIdle(PacemakerReport seen)
     {
         if (seen.InMaintenance || seen.Of(node.Self.Name) is { InStandby: true })
@@ -108,10 +108,10 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     }
 
     /// <summary>
-    /// Until Pacemaker has done its part. A server that is on its way may take as long as it needs, unless Pacemaker says that it failed.
+    /// Waits for a Pacemaker action. A starting server has no time limit, unless Pacemaker reports a failure or is in maintenance mode.
     /// </summary>
-    /// <param name="action">What Pacemaker has to do, as it calls that itself.</param>
-    /// <param name="isSo">Whether it has.</param>
+    /// <param name="action">Pacemaker's name for the action.</param>
+    /// <param name="isSo">True when the action is complete.</param>
     private async Task WaitAsync(string action, Func<PostgresStatus, bool> isSo, CancellationToken cancellationToken)
     {
         var patience = node.Config.Failover.FollowTimeout;

@@ -1,12 +1,11 @@
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// Who is what in a cluster that Pacemaker holds together. Pure. A role is believed only of a node that is online, in a partition with
-/// quorum, and by the status that the agent gives it while it runs: <c>data-status</c> outlives a node, so that a dead primary still says
-/// LATEST, and the next one says it before it accepts a write.
+/// The server roles in a Pacemaker cluster. A role is trusted only for an online node in a partition with quorum, and comes from the
+/// transient status attribute. <c>data-status</c> is unreliable: a dead primary still has LATEST, and the next primary has it before it
+/// accepts writes.
 /// </summary>
-/// <param name="Resource">The PostgreSQL this is about.</param>
-/// <param name="Servers">Its servers, in the order of the nodes.</param>
+/// <param name="Servers">The resource's servers, in the order of the nodes.</param>
 internal sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<PacemakerServer> Servers)
 {
     /// <summary>The node that accepts writes; null between a demotion and the next promotion.</summary>
@@ -18,12 +17,11 @@ internal sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<Pace
     public PacemakerServer? Synchronous =>
         Servers.Where(s => s.SyncState == SyncState.Sync).OrderBy(s => s.Node.Name, StringComparer.Ordinal).FirstOrDefault();
 
-    /// <summary>Reads the roles.</summary>
-    /// <param name="cib">What Pacemaker says.</param>
-    /// <param name="options">The primitive, and how its servers are told apart; null for the defaults.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.NoQuorum"/>; <see cref="Reason.InvalidConfiguration"/> when it is not known
-    /// which resource is meant, or it cannot be promoted; <see cref="Reason.SplitBrain"/> when two nodes say that they are the
-    /// primary.</exception>
+    /// <param name="options">Selects the primitive and the roles of its servers; null for the defaults.</param>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.NoQuorum"/>; <see cref="Reason.InvalidConfiguration"/> when the resource cannot be identified or is not
+    /// promotable; <see cref="Reason.SplitBrain"/> when two nodes are reported as the primary.
+    /// </exception>
     public static PacemakerRoles Of(Cib cib, PacemakerConfig? options = null)
     {
         if (!cib.HasQuorum)
@@ -43,8 +41,8 @@ internal sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<Pace
     }
 
     /// <summary>
-    /// A selector of the operator's own says who is the primary and who synchronous, of the nodes that are online: what it selects may
-    /// outlive a node.
+    /// Applies the operator's XPath selectors for the primary and the synchronous standby. Only online nodes count, because the selected
+    /// attributes may remain after a node has failed.
     /// </summary>
     private static IEnumerable<PacemakerServer> Selected(Cib cib, PacemakerConfig options, IEnumerable<PacemakerServer> servers)
     {
@@ -67,9 +65,9 @@ internal sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<Pace
         return servers;
     }
 
-    /// <summary>The resource that is meant, with quorum or without.</summary>
+    /// <summary>Finds the configured resource. Needs no quorum.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidConfiguration"/>: it is not known which is meant, or it cannot be promoted.
+    /// <see cref="Reason.InvalidConfiguration"/>: the resource cannot be identified or is not promotable.
     /// </exception>
     internal static PgsqlResource Find(Cib cib, PacemakerConfig options)
     {

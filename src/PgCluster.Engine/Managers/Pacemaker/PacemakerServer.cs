@@ -2,29 +2,24 @@ using System.Globalization;
 
 namespace PgCluster.Engine.Managers.Pacemaker;
 
-/// <summary>One PostgreSQL as Pacemaker sees it.</summary>
+/// <summary>A PostgreSQL server as Pacemaker reports it.</summary>
 internal sealed record PacemakerServer
 {
     private const string Infinity = "INFINITY";
 
-    /// <summary>Its node.</summary>
     public required CibNode Node { get; init; }
 
     /// <summary>Whether it is the primary or a standby; unknown while it is neither.</summary>
     public required NodeRole Role { get; init; }
 
-    /// <summary>The condition it is in.</summary>
     public required NodeState State { get; init; }
 
-    /// <summary>How it takes part in synchronous replication.</summary>
     public required SyncState SyncState { get; init; }
 
-    /// <summary>
-    /// How often it failed, by what it did (<c>start</c>, <c>monitor</c>); <see cref="int.MaxValue"/> when Pacemaker gave up.
-    /// </summary>
+    /// <summary>Fail counts by action (<c>start</c>, <c>monitor</c>); <see cref="int.MaxValue"/> when Pacemaker gave up.</summary>
     public required IReadOnlyDictionary<string, int> Failures { get; init; }
 
-    /// <summary>What this is judged by, in the words of the resource agent.</summary>
+    /// <summary>The resource agent's status text, from which the state is derived.</summary>
     public required string Evidence { get; init; }
 
     internal static PacemakerServer Of(CibNode node, PgsqlResource resource)
@@ -57,7 +52,7 @@ internal sealed record PacemakerServer
         };
     }
 
-    /// <summary>Attributes like <c>fail-count-Postgresql#start_0</c>: what was done, and its interval in ms.</summary>
+    /// <summary>Reads attributes such as <c>fail-count-Postgresql#start_0</c>, which name the action and its interval in ms.</summary>
     private static Dictionary<string, int> FailuresOf(CibNode node, PgsqlResource resource)
     {
         var prefix = $"fail-count-{resource.Name}#";

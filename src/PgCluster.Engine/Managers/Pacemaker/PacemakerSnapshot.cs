@@ -1,12 +1,12 @@
 namespace PgCluster.Engine.Managers.Pacemaker;
 
-/// <summary>One look at Pacemaker.</summary>
-/// <param name="Roles">Who is what; null when that is not known, or not to be believed.</param>
-/// <param name="Report">What is said of it to others.</param>
+/// <summary>The result of one query of Pacemaker.</summary>
+/// <param name="Roles">Null when the roles are unknown or cannot be trusted.</param>
+/// <param name="Report">The part that the agent includes in its report.</param>
 /// <param name="Error">Why the roles are not known; null when they are.</param>
 internal sealed record PacemakerSnapshot(PacemakerRoles? Roles, PacemakerReport Report, PgClusterException? Error = null)
 {
-    /// <summary>Looks. What keeps it from an answer is in the report.</summary>
+    /// <summary>Queries Pacemaker. A failure is returned in the snapshot, not thrown.</summary>
     public static async Task<PacemakerSnapshot> TakeAsync(
         IPacemaker pacemaker, PacemakerConfig options, CancellationToken cancellationToken)
     {

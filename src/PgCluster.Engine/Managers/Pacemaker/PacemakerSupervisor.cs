@@ -5,8 +5,8 @@ using PgCluster.Engine.Node;
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// The agent of one node, manager pacemaker: Pacemaker decides who is the primary, and starts, stops and promotes servers. This publishes
-/// what it decides, keeps Pacemaker as the store asks for it, and has an old primary started again where that is safe.
+/// A node's agent under Pacemaker, which chooses the primary and starts, stops and promotes servers. The agent publishes the primary,
+/// applies the state requested in etcd to Pacemaker, and has an old primary restarted when that is safe.
 /// </summary>
 internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
 {
@@ -17,7 +17,6 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
     private readonly RedirectSettler _redirects;
     private bool _cleanedUp;
 
-    /// <summary>Makes the agent of <paramref name="self"/>; <paramref name="servers"/> asks the servers of other nodes.</summary>
     public PacemakerSupervisor(
         NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store,
         TimeProvider time, ILogger<PacemakerSupervisor> logger, string version, string machine)
@@ -50,7 +49,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>Withdraws the node's report from the store.</summary>
+    /// <summary>Removes the node's report from etcd.</summary>
     public async ValueTask DisposeAsync()
     {
         await _node.Report.DisposeAsync();
@@ -81,7 +80,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
                 await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken) is not null, cancellationToken);
         }
 
-        // A repair that has not seen the end of its start leaves the old data directory.
+        // A repair that ended before the server had started leaves the old data directory behind.
         var streams = own is { Role: NodeRole.Standby, State: NodeState.Running };
         if (streams && !_cleanedUp)
         {
@@ -91,7 +90,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         _cleanedUp = streams;
     }
 
-    /// <summary>Says who is what when that has changed.</summary>
+    /// <summary>Logs the roles when they change.</summary>
     private void Say(PacemakerSnapshot look)
     {
         if (!IsNews(look.Report.Error ?? $"{look.Report.Primary} {look.Report.Synchronous}"))
@@ -109,7 +108,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         }
     }
 
-    /// <summary>Looks again when something has happened to a resource.</summary>
+    /// <summary>Triggers a round on each resource event.</summary>
     private async Task WatchPacemakerAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
@@ -130,7 +129,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
                 }
             }
 
-            // It ends with Pacemaker, too, and comes back with it.
+            // The watch also ends when Pacemaker stops, so it is retried.
             await Task.Delay(_node.Config.Agent.StateTtl, _node.Time, cancellationToken);
         }
     }

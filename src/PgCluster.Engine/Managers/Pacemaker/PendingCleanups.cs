@@ -4,19 +4,18 @@ using System.Text.Json.Serialization;
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// Keeps Pacemaker as the store says: in maintenance mode while the cluster is suspended, no node in standby that is back in service, no
-/// constraint of a failover that does not run. Every agent does this, and what an administrator has set without us is left alone.
+/// Keeps Pacemaker consistent with etcd. It sets maintenance mode while the cluster is suspended, ends standby mode for a node that is back
+/// in service, and removes the constraint of a failover that has ended. Every agent does this. Changes that an operator has applied
+/// directly in Pacemaker are kept.
 /// </summary>
 internal sealed class PendingCleanups(PacemakerContext node)
 {
-    /// <summary>Held by the agent that takes something back.</summary>
+    /// <summary>Held by the agent that reverts changes.</summary>
     private const string Lock = "/pacemaker_debts/";
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
-    /// <summary>One look at what is asked for and what is owed.</summary>
-    /// <param name="look">What Pacemaker says.</param>
-    /// <param name="isSuspended">Whether the cluster is suspended.</param>
+    /// <summary>Applies the requested state and runs the cleanups that are due.</summary>
     public async Task ReconcileAsync(PacemakerSnapshot look, bool isSuspended, CancellationToken cancellationToken)
     {
         if (look.Roles is null)
@@ -24,7 +23,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
             return;
         }
 
-        // Looked at again: the first look may be older than maintenance that somebody else began, and than the suspension.
+        // Query again, because the snapshot may predate both the suspension and a maintenance mode that another client began.
         if (isSuspended && !look.Report.InMaintenance
             && await node.LookAsync(cancellationToken) is { Roles: not null, Report.InMaintenance: false })
         {
@@ -37,14 +36,14 @@ internal sealed class PendingCleanups(PacemakerContext node)
         }
     }
 
-    /// <summary>Changes something in Pacemaker, and writes down before that it has to be taken back.</summary>
+    /// <summary>Records the cleanup in etcd, and then applies the change to Pacemaker.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.LockLost"/>: the key that it was to be done for is gone; nothing was done, or it was taken back.
+    /// <see cref="Reason.LockLost"/>: the key on which the change depends is gone. The change was not applied, or was reverted.
     /// </exception>
     public Task DoAsync(PendingCleanup cleanup, CancellationToken cancellationToken) =>
         DoAsync(cleanup, ct => SetAsync(cleanup, true, ct), cancellationToken);
 
-    /// <summary>As <see cref="DoAsync(PendingCleanup, CancellationToken)"/>, for a change that takes more than its cleanup says.</summary>
+    /// <summary>Like <see cref="DoAsync(PendingCleanup, CancellationToken)"/>, for a change that needs further arguments.</summary>
     public async Task DoAsync(PendingCleanup cleanup, Func<CancellationToken, Task> change, CancellationToken cancellationToken)
     {
         var entry = await node.Store.GetAsync(cleanup.While, cancellationToken);
@@ -61,8 +60,8 @@ internal sealed class PendingCleanups(PacemakerContext node)
         var changing = change(cancellationToken);
         await changing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // An agent that stood still meanwhile changes Pacemaker after the others have taken that back, and nobody would know of it. Whoever
-        // asked may have given up by now.
+        // A stalled agent may apply its change after the others have run the cleanup, which would leave the change unrecorded. This check
+        // has its own timeout, because the caller may have cancelled.
         using var budget = new CancellationTokenSource(node.Config.Pacemaker.CommandTimeout + node.Config.Etcd.Timeout, node.Time);
         var record = PendingCleanup.FromJson((await node.Store.GetAsync(cleanup.Key, budget.Token))?.Value);
         if (record is null || (record == cleanup && await IsDueAsync(cleanup, budget.Token)))
@@ -76,7 +75,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
         PacemakerLog.Mirrored(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
     }
 
-    /// <summary>Takes something back, and strikes it out after that.</summary>
+    /// <summary>Reverts a change, and then deletes its record.</summary>
     public async Task RevertAsync(PendingCleanup cleanup, CancellationToken cancellationToken)
     {
         await SetAsync(cleanup, false, cancellationToken);
@@ -84,8 +83,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
     }
 
     /// <summary>
-    /// One agent at a time, by a list read after the others were done: one that came late would take back what an administrator has set
-    /// since.
+    /// Runs in one agent at a time, and reads the list under the lock. With a stale list, an agent could revert an operator's later change.
     /// </summary>
     private async Task TakeBackDueAsync(CancellationToken cancellationToken)
     {
@@ -103,7 +101,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
         }
         catch (PgClusterException e) when (e.Reason == Reason.LockHeld)
         {
-            // Another one is at it, and the next look sees what is left.
+            // Another agent holds the lock. The next round handles any remaining cleanups.
             return;
         }
 
@@ -143,7 +141,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
             Target = node.Self.Name,
         };
 
-    /// <summary>Does it or takes it back; a move, which takes a target, is only taken back.</summary>
+    /// <summary>Applies or reverts the change. A move needs a target, so it can only be reverted here.</summary>
     private Task SetAsync(PendingCleanup cleanup, bool on, CancellationToken cancellationToken) => cleanup.Kind switch
     {
         CleanupKind.Maintenance => node.Pacemaker.SetMaintenanceAsync(on, cancellationToken),
@@ -153,41 +151,38 @@ internal sealed class PendingCleanups(PacemakerContext node)
 }
 
 /// <summary>
-/// Something that was changed in Pacemaker on behalf of somebody, and is taken back as soon as the key it was done for is gone from the
-/// store: by whoever did it, or, when that is gone too, by any agent.
+/// A change in Pacemaker that is reverted as soon as the key on which it depends is deleted from etcd. If the agent that applied it is
+/// down, any other agent reverts it.
 /// </summary>
-/// <param name="Kind">What was changed.</param>
 /// <param name="Target">The group that was moved, or the node that was put in standby; empty for maintenance.</param>
 /// <param name="While">The key: a lock, or a suspension.</param>
-/// <param name="Revision">Create-revision that the key has to have; 0 for any.</param>
+/// <param name="Revision">The key's required create revision; 0 for any.</param>
 internal sealed record PendingCleanup(CleanupKind Kind, string Target, string While, long Revision)
 {
-    /// <summary>Prefix of their keys.</summary>
+    /// <summary>The prefix of the cleanups' keys in etcd.</summary>
     public const string Prefix = "/pacemaker/";
 
-    /// <summary>The key it stands under.</summary>
     public string Key => KeyOf(Kind, Target);
 
     public string ToJson() => JsonSerializer.Serialize(this, CleanupJson.Default.PendingCleanup);
 
-    /// <summary>The key of a cleanup.</summary>
     public static string KeyOf(CleanupKind kind, string target) =>
         Prefix + kind.ToString().ToLowerInvariant() + (target.Length > 0 ? "/" + target : "");
 
-    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    /// <summary>Null when the text is not a valid record.</summary>
     public static PendingCleanup? FromJson(string? json) => EngineJson.Read(json, CleanupJson.Default.PendingCleanup);
 }
 
-/// <summary>What can be owed to Pacemaker.</summary>
+/// <summary>The kind of change that a cleanup reverts.</summary>
 internal enum CleanupKind
 {
-    /// <summary>A constraint that a failover left: it is cleared.</summary>
+    /// <summary>The location constraint of a failover.</summary>
     Move = 0,
 
-    /// <summary>Maintenance mode: it ends.</summary>
+    /// <summary>The cluster's maintenance mode.</summary>
     Maintenance,
 
-    /// <summary>A node in standby: it may run servers again.</summary>
+    /// <summary>A node's standby mode.</summary>
     Standby,
 }
 

@@ -3,13 +3,13 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
-/// A cluster some of whose nodes have pgsql-cluster-manager's agent yet, which says nothing of its server. Pure. What is known of such a
-/// node is what an agent of ours sees of it in Pacemaker, and the primary's server of the standbys that stream from it.
+/// Derives the state of nodes that still run the pgsql-cluster-manager agent, which does not report on its server. The sources are a
+/// PgCluster agent's report on Pacemaker, and the primary's list of streaming standbys.
 /// </summary>
 internal static class PgcmNodes
 {
-    /// <summary>The same nodes with what others see of those that do not say it themselves.</summary>
-    /// <param name="nodes">As their own agents see them.</param>
+    /// <summary>Completes the observations of those nodes from the other nodes' reports.</summary>
+    /// <param name="nodes">The nodes as their own agents report them.</param>
     public static IReadOnlyList<NodeObservation> Seen(IReadOnlyList<NodeObservation> nodes)
     {
         var theirs = nodes.Where(n => n.IsPgcm).Select(n => n.Name).ToHashSet(StringComparer.Ordinal);
@@ -33,7 +33,7 @@ internal static class PgcmNodes
             return node with { Node = node.Node with { State = NodeState.Unknown, Evidence = $"pgsql-cluster-manager agent; {unseen}" } };
         }
 
-        // A status in Pacemaker may be one of before the primary changed: where the primary tells who streams from it, that counts.
+        // Pacemaker's status may predate a change of the primary, so the primary's list of standbys takes precedence.
         var writer = seer.IsRunningPrimary && seer.Pacemaker!.Primary == seer.Name ? seer.Postgres : null;
         var peer = writer?.Standbys.FirstOrDefault(p => p.Name == node.Name && p.State == "streaming");
         var streams = member.SyncState != SyncState.None && (writer is null || peer is not null);
@@ -55,14 +55,14 @@ internal static class PgcmNodes
         };
     }
 
-    /// <summary>How a standby takes part in synchronous replication its primary says; where that has no agent of ours, Pacemaker.</summary>
+    /// <summary>Takes a standby's synchronous state from Pacemaker when the primary has no PgCluster agent to report it.</summary>
     private static NodeObservation Ours(NodeObservation node, NodeObservation? seer, HashSet<string> theirs) =>
         seer?.Pacemaker is { Primary: { } primary } seen && theirs.Contains(primary)
             && node.Node is { Role: NodeRole.Standby, State: NodeState.Running } && seen.Of(node.Name) is { } member
             ? node with { Node = node.Node with { SyncState = member.SyncState } }
             : node;
 
-    /// <summary>A standby that streams is on its primary's.</summary>
+    /// <summary>A streaming standby is on its primary's timeline.</summary>
     private static int TimelineOf(IReadOnlyList<NodeObservation> nodes) =>
         nodes.Where(n => n.Postgres is { Role: NodeRole.Standby, State: NodeState.Running }).Select(n => n.Node.Timeline).DefaultIfEmpty()
             .Max();

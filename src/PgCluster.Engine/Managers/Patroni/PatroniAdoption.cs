@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Managers.Patroni;
 /// Takes a running cluster over from Patroni. A paused Patroni still changes slots and synchronous_standby_names, so it has to be stopped
 /// first, which only an operator can do. The adoption and the import of the settings are operations of their own, each under the lock.
 /// </summary>
-/// <param name="file">The configuration without the members that are on record.</param>
+/// <param name="file">The configuration without the members recorded in etcd.</param>
 internal sealed class PatroniAdoption(ClusterScope cluster, ClusterConfig file, InitializeRequest request, IPatroniTransport transport)
     : ClusterOperation(cluster, request.Why, request.Actor)
 {

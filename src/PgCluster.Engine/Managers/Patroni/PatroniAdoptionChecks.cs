@@ -5,7 +5,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Managers.Patroni;
 
-/// <summary>What an adoption has read from Patroni.</summary>
+/// <summary>The facts that an adoption reads from Patroni.</summary>
 /// <param name="Name">The cluster's name in Patroni.</param>
 /// <param name="SystemIdentifier">That of the leader's server; null when there is no leader.</param>
 internal sealed record PatroniFacts(string Name, PatroniCluster Cluster, PatroniSettings Settings, string? SystemIdentifier)
@@ -16,7 +16,7 @@ internal sealed record PatroniFacts(string Name, PatroniCluster Cluster, Patroni
     /// <summary>A permanent slot with a member's name is that member's slot. After the adoption, nothing would read it.</summary>
     public IReadOnlyList<string> ExternalSlots => [.. Settings.PhysicalSlots.Except(Cluster.Members.Select(member => member.Slot))];
 
-    /// <summary>The members that are on record, with Patroni's tags and options added.</summary>
+    /// <summary>The members recorded in etcd, with Patroni's tags and options added.</summary>
     public Members Over(Members stored, string actor) => stored with
     {
         Inherited = Options,
@@ -30,7 +30,7 @@ internal sealed record PatroniFacts(string Name, PatroniCluster Cluster, Patroni
 /// <summary>Decides whether the nodes of a configuration can be taken over from Patroni, and says what would change.</summary>
 internal static class PatroniAdoptionChecks
 {
-    /// <param name="config">The configuration with what it inherits.</param>
+    /// <param name="config">The configuration, including the options inherited from Patroni.</param>
     /// <param name="systemIdentifier">That of the primary, according to its agent.</param>
     public static IEnumerable<PreflightCheck> Run(PatroniFacts patroni, ClusterConfig config, string? systemIdentifier)
     {

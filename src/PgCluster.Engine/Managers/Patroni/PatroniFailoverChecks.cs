@@ -4,7 +4,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Managers.Patroni;
 
-/// <summary>Decides whether Patroni may be asked for a switchover. It is a pure function of the view.</summary>
+/// <summary>Decides whether Patroni may be asked for a planned failover. It is a pure function of the view.</summary>
 internal static class PatroniFailoverChecks
 {
     public static OperationPlan Assess(ClusterView view, FailoverRequest request, FailoverConfig options)

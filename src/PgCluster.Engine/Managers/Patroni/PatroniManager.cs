@@ -62,7 +62,7 @@ internal sealed class PatroniManager(
             }
             : report;
 
-        // Patroni does not report a standby's upstream, but it does report who streams from each server.
+        // Patroni does not report a standby's upstream, but it does report each server's standbys.
         PostgresStatus WithUpstream(NodeReport report) =>
             report.Postgres is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming }
             && Array.Find(answers, a => a.Report?.Postgres.Standbys.Any(s => s.Name == report.Name && s.State == "streaming") == true).Node

@@ -5,7 +5,6 @@ namespace PgCluster.Engine.Node;
 /// <summary>The action that an agent takes on its server.</summary>
 internal enum NodeAction
 {
-    /// <summary>No action.</summary>
     None = 0,
 
     /// <summary>Start the server as a standby.</summary>

@@ -5,27 +5,26 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Says what is wrong with a cluster, and what is not wrong yet: each check with what was seen and what to do about it.</summary>
+/// <summary>The health check. Reports a cluster's faults and risks, each with evidence and a remedy.</summary>
 internal static class Checkup
 {
-    /// <summary>How far a clock may be off.</summary>
+    /// <summary>The largest acceptable clock offset.</summary>
     public static readonly TimeSpan ClockLimit = TimeSpan.FromSeconds(1);
 
     /// <summary>How long a standby may wait before it tries its upstream again.</summary>
     public static readonly TimeSpan RetrieveRetryLimit = TimeSpan.FromSeconds(1);
 
-    // Of what etcd may keep: from there on somebody has to do something.
+    // The fraction of etcd's quota at which an operator must act.
     private const double NearlyFull = 0.8;
 
     // etcd's default quota. Most versions do not report theirs; a database that is larger and not full has a higher one.
     private const long DefaultQuota = 2L << 30;
 
-    /// <summary>Every check.</summary>
     public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts) => facts.View.Manager is IAgentlessManager manager
         ? [.. WithoutAgents(facts).Select(manager.Advise)]
         : [.. WithAgents(facts).Select(check => FeatureList.All.Aggregate(check, (found, feature) => feature.Excuse(facts.View, found)))];
 
-    /// <summary>True when nothing failed; warnings are for people.</summary>
+    /// <summary>True when no check failed. Warnings are ignored.</summary>
     public static bool IsSound(IEnumerable<PreflightCheck> checks) => checks.All(c => c.Status != CheckStatus.Failed);
 
     private static IEnumerable<PreflightCheck> WithAgents(CheckupFacts facts) =>

@@ -3,45 +3,45 @@ using PgCluster.Engine.Health;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Everything a checkup looks at. What could not be had is null and shows as a warning or a failure of its own.</summary>
+/// <summary>The inputs of the health check. A fact that could not be read is null, and causes a warning or a failure.</summary>
 internal sealed record CheckupFacts
 {
     public required ClusterConfig Config { get; init; }
 
-    /// <summary>The cluster as this caller sees it.</summary>
     public required ClusterView View { get; init; }
 
     /// <summary>The voting members of etcd; null when they cannot be read.</summary>
     public IReadOnlyList<StoreMember>? StoreMembers { get; init; } = [];
 
-    /// <summary>False when leader and suspension could not be read: then their absence says nothing.</summary>
+    /// <summary>False when the leader and the suspension could not be read, so that null means unknown.</summary>
     public bool StoreWasRead { get; init; } = true;
 
-    /// <summary>Who leads; null when nobody does.</summary>
+    /// <summary>Null when there is no leader.</summary>
     public LeaderRecord? Leader { get; init; }
 
-    /// <summary>Who led last, and how.</summary>
     public LastLeader? LastLeader { get; init; }
 
     /// <summary>The suspension in force; null when none is.</summary>
     public ClusterSuspension? Suspension { get; init; }
 
-    /// <summary>What the observers agree on; null when it cannot be read.</summary>
+    /// <summary>The health observers' consensus; null when it cannot be read.</summary>
     public ConsensusView? Consensus { get; init; }
 
-    /// <summary>Who would lead next; null when it cannot be found out.</summary>
+    /// <summary>The result of a simulated election; null when unknown.</summary>
     public ElectionOutlook? Outlook { get; init; }
 
-    /// <summary>Of each agent that answered, how far its clock is ahead of this machine's at least; negative when it is behind.</summary>
+    /// <summary>
+    /// For each agent that responded, the least amount by which its clock is ahead of this machine's; negative when it is behind.
+    /// </summary>
     public IReadOnlyDictionary<string, TimeSpan> ClockOffsets { get; init; } = new Dictionary<string, TimeSpan>();
 
-    /// <summary>Of each server that let this caller ask, its settings.</summary>
+    /// <summary>The settings of each server that this caller could query.</summary>
     public IReadOnlyDictionary<string, ObservedSettings> Settings { get; init; } = new Dictionary<string, ObservedSettings>();
 
     /// <summary>Why a node is missing from <see cref="Settings"/>.</summary>
     public IReadOnlyDictionary<string, string> SettingsErrors { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>What this machine finds for <see cref="PoolerAccess.Hosts"/>; no address for a host that it does not know.</summary>
+    /// <summary>The addresses of <see cref="PoolerAccess.Hosts"/>; empty for a host that this machine cannot resolve.</summary>
     public IReadOnlyDictionary<string, IReadOnlyList<IPAddress>> Addresses { get; init; } =
         new Dictionary<string, IReadOnlyList<IPAddress>>();
 

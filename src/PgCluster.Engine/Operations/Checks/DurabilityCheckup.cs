@@ -43,7 +43,9 @@ internal static class DurabilityCheckup
     private static IEnumerable<string> GapsOf(ClusterView view, NodeObservation node) =>
         (node.Postgres?.DurabilityGaps ?? []).Union(node.IsRunningPrimary ? Strangers(view, node) : [], StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>What the primary's agent cannot see alone: a name that belongs to no node, or to one that is stopped.</summary>
+    /// <summary>
+    /// Finds synchronous standbys whose name belongs to no node, or to a stopped one. The primary's agent cannot detect that alone.
+    /// </summary>
     private static IEnumerable<string> Strangers(ClusterView view, NodeObservation primary) => (primary.Postgres?.Standbys ?? [])
         .Where(peer => peer is { State: "streaming", SyncState: SyncState.Sync or SyncState.Quorum or SyncState.Potential })
         .Where(peer => view.Nodes.FirstOrDefault(n => n.Name.Equals(peer.Name, StringComparison.OrdinalIgnoreCase))

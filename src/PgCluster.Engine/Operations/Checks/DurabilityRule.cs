@@ -5,8 +5,8 @@ using PgCluster.Engine.Replication;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Would every acknowledged commit outlive a loss? For each way a last commit can lie on the synchronous standbys, an election is held
-/// among those that are left, by <see cref="ElectionRule"/> itself: it has to find a winner, and the winner has to have that commit.
+/// Decides whether every acknowledged commit would survive a failure. For each set of standbys that may hold the last commit, it runs
+/// <see cref="ElectionRule"/> on the surviving nodes. The election must have a winner, and the winner must have that commit.
 /// </summary>
 internal static class DurabilityRule
 {
@@ -14,10 +14,8 @@ internal static class DurabilityRule
     private static readonly Lsn With = new(2);
 
     /// <summary>One verdict for each node or failure domain that may be lost.</summary>
-    /// <param name="view">The cluster as it is.</param>
-    /// <param name="config">Its configuration.</param>
-    /// <param name="scope">What is lost at once.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.NoPrimary"/>: there is none that could be lost.</exception>
+    /// <param name="scope">The unit that fails.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.NoPrimary"/>.</exception>
     public static IReadOnlyList<DurabilityVerdict> Judge(ClusterView view, ClusterConfig config, DurabilityScope scope)
     {
         var primary = view.Primary
@@ -125,8 +123,7 @@ internal static class DurabilityRule
         && view.Nodes.Select(n => n.Postgres).Where(CommitQuorum.IsStandby).All(s => WalPosition.Of(s!).Contains(end));
 
     /// <summary>
-    /// Every smallest set of standbys on which an acknowledged commit can be under one of the policies in force; the empty one where nobody
-    /// is waited for.
+    /// Every minimal set of standbys that can acknowledge a commit under one of the policies; the empty set if commits wait for no standby.
     /// </summary>
     private static IEnumerable<IReadOnlyList<string>> Holders(SynchronousPolicyRecord[] policies, string[] standbys) =>
         policies.Length == 0 ? [[]] : policies.SelectMany(p => Choices(p.Members(standbys), p.Count));

@@ -39,7 +39,7 @@ internal sealed record RouteFilter(IReadOnlyList<LagLimit> Lags, IReadOnlyList<s
         && (!MustStream || node.Server.State == NodeState.Running)
         && Lags.All(lag => lag.Holds(CountsReceivedWal ? node.Server with { ReplayLsn = node.Server.Lsn } : node.Server, node.End));
 
-    /// <summary>The options that are tags in Patroni can be asked for under those names.</summary>
+    /// <summary>Node options that are tags in Patroni also match under Patroni's names.</summary>
     public bool AdmitsTags(NodeConfig node) => Tags.All(tag => node.Tags.Contains(tag) || tag switch
     {
         "nofailover=true" => node.NoFailover,

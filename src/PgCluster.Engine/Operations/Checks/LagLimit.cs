@@ -10,11 +10,11 @@ internal sealed record LagLimit(long? Bytes, TimeSpan? Time)
     private static readonly (string Unit, int Shift)[] Units =
         [("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40), ("kB", 10), ("MB", 20), ("GB", 30), ("TB", 40), ("B", 0), ("", 0)];
 
-    /// <summary>What is accepted, in words.</summary>
+    /// <summary>Describes the accepted formats, for error messages.</summary>
     public static string Expected =>
         "a size such as 16MB (B, kB, MB, GB or TB, in multiples of 1024; a plain number is bytes) or a duration such as 5s or 500ms";
 
-    /// <summary>Reads a limit; null when the text is none.</summary>
+    /// <summary>Null when the text is not a valid limit.</summary>
     /// <param name="text">For example 16MB, 1048576, 5s.</param>
     public static LagLimit? TryParse(string text)
     {
@@ -28,23 +28,20 @@ internal sealed record LagLimit(long? Bytes, TimeSpan? Time)
     }
 
     /// <summary>Whether a standby is known to be within the limit.</summary>
-    /// <param name="standby">Its server.</param>
-    /// <param name="end">How far the cluster's WAL goes; while that is unknown nothing is within a limit in bytes.</param>
+    /// <param name="end">While the end of WAL is unknown, no standby is within a limit in bytes.</param>
     public bool Holds(PostgresStatus standby, WalEnd end) =>
         Time is { } time ? end.SecondsBehind(standby) <= time.TotalSeconds : end.BytesBehind(standby) <= Bytes;
 }
 
-/// <summary>
-/// How far a cluster's WAL goes, as one observer knows it: what a standby's lag is counted from, also while the primary is away.
-/// </summary>
+/// <summary>The end of a cluster's WAL, as one observer knows it. Lag is measured from it, even while there is no primary.</summary>
 /// <param name="HasPrimary">True while a server runs as a primary.</param>
 /// <param name="Timeline">Without a primary, the newest timeline that a standby has; else 0.</param>
-/// <param name="Lsn">Where the primary writes; without one, how far it is known to have written. Null when nobody can say.</param>
+/// <param name="Lsn">The primary's write position; without a primary, the last known one. Null when unknown.</param>
 internal sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
 {
-    /// <summary>Concludes it from the servers, and from the last leader's own word where none of them is a primary.</summary>
+    /// <summary>Derives the position from the servers. If none is a primary, it also uses the last leader's record.</summary>
     /// <param name="servers">Every server whose agent answers.</param>
-    /// <param name="last">Who led last; null when unknown.</param>
+    /// <param name="last">Null when unknown.</param>
     public static WalEnd Of(IReadOnlyCollection<PostgresStatus> servers, LastLeader? last)
     {
         var primaries = servers.Where(s => s is { Role: NodeRole.Primary, State: NodeState.Running }).Take(2).ToArray();
@@ -53,7 +50,7 @@ internal sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
             return new(true, 0, primaries is [var only] ? only.Lsn : null);
         }
 
-        // What a standby has received was written, also after the leader's last word.
+        // A standby may have received WAL beyond the position in the leader's last heartbeat.
         var standbys = servers.Where(s => s is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming }).ToArray();
         var timeline = standbys.Select(s => s.Timeline).DefaultIfEmpty().Max();
         return new(
@@ -62,8 +59,8 @@ internal sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
     }
 
     /// <summary>
-    /// Whether a standby may serve reads that ask for no limit: one that does not stream falls further behind while somebody writes, and
-    /// not while nobody does.
+    /// Whether a standby may serve reads that have no lag limit. One that is not streaming may do so only while there is no primary,
+    /// because its lag cannot grow then.
     /// </summary>
     public bool Serves(PostgresStatus standby) =>
         standby.State == NodeState.Running || (standby.State == NodeState.NotStreaming && !HasPrimary && standby.Timeline >= Timeline);
@@ -78,7 +75,7 @@ internal sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
     public double? SecondsBehind(PostgresStatus standby) =>
         standby.ReplayLagSeconds ?? (!HasPrimary && BytesBehind(standby) == 0 ? 0 : null);
 
-    /// <summary>A node with its lag, also where that cannot be counted from a primary.</summary>
+    /// <summary>Fills in a standby's lag when there is no primary to measure it against.</summary>
     public ClusterNode Measure(NodeObservation node) => !HasPrimary && node.Postgres is { Role: NodeRole.Standby } standby
         ? node.Node with { LagBytes = BytesBehind(standby), LagSeconds = SecondsBehind(standby) }
         : node.Node;

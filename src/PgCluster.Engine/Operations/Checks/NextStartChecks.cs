@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Judges <see cref="NextStart"/>: the agent can start its server, is started at boot, and has no competitor.</summary>
+/// <summary>Checks <see cref="NextStart"/>: the agent can start its server, starts at boot, and competes with no other service.</summary>
 internal static class NextStartChecks
 {
     public const string ServiceCheckName = "ServiceLetsGo";
@@ -26,18 +26,20 @@ internal static class NextStartChecks
         ];
     }
 
-    /// <summary>Whether the service that started a server leaves the next one alone; nothing for hosts without units.</summary>
+    /// <summary>
+    /// Checks that the service that started a server will not interfere with the next one. Empty for hosts without units.
+    /// </summary>
     public static IEnumerable<PreflightCheck> Keepers(IReadOnlyList<(string Name, NextStart? Start)> nodes) =>
         Judge(ServiceCheckName, Hosts(nodes), KeeperOf, names => $"no other systemd service stops or restarts the server on {names}");
 
-    /// <summary>Only what is known to keep the server down: for an operation that is about to stop it.</summary>
+    /// <summary>The known obstacles to the server's next start, for an operation that is about to stop it.</summary>
     public static IEnumerable<PreflightCheck> Obstacles(string node, NextStart? start) => (start?.Obstacles ?? []).Select(obstacle =>
         new PreflightCheck(CanStart, CheckStatus.Failed, $"the agent of {node} would fail to start its server: {obstacle}",
             $"correct that file, permission or setting on {node}; "
             + "if config_file, log_file or port is wrong in its cluster.toml, change it and reload the agent",
             Reason.InvalidConfiguration));
 
-    /// <summary>The warning for a service that still acts when its server ends.</summary>
+    /// <summary>The warning for a service that still acts when its server exits.</summary>
     public static PreflightCheck StartedByService(string node, string unit) => new(ServiceCheckName, CheckStatus.Warning,
         $"{unit} started PostgreSQL on {node}; when that server exits, systemd may also stop the next one that the agent starts",
         Disarm(node, unit));

@@ -4,12 +4,11 @@ using PgCluster.Engine.Features.Settings;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// What in PgBouncer's own configuration makes clients of a failover see errors, or wait longer than they have to. Its defaults are not
-/// made for servers that change places.
+/// Finds PgBouncer settings that cause client errors or longer waits in a failover. PgBouncer's defaults assume a fixed server.
 /// </summary>
 internal static class PoolerCheckup
 {
-    /// <summary>How long a pooler may leave a server alone that it could not reach.</summary>
+    /// <summary>The longest acceptable server_login_retry, in seconds.</summary>
     private const double LongestLoginRetry = 1;
 
     public static IEnumerable<PreflightCheck> Run(CheckupFacts facts)
@@ -151,8 +150,8 @@ internal static class PoolerCheckup
             : null;
 
     /// <summary>
-    /// After a failover all poolers log in at once, and PgBouncer 1.22 and later drops everybody who waits for a pool whose first login is
-    /// refused.
+    /// After a failover all poolers log in at once. PgBouncer 1.22 and later disconnects all clients that wait for a pool whose first login
+    /// is refused.
     /// </summary>
     private static PreflightCheck PoolSize(PoolerInfo[] poolers, IReadOnlyList<NodeObservation> nodes)
     {

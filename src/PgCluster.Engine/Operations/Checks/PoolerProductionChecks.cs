@@ -4,8 +4,8 @@ using PgCluster.Engine.Poolers;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// PgBouncer defaults that pass a light test and fail in production. A keeper of an older version does not report these settings;
-/// the check is then left out, unless another pooler has a finding.
+/// PgBouncer defaults that pass a light test and fail in production. An older pooler controller does not report these settings. The check
+/// is then omitted, unless another pooler has a finding.
 /// </summary>
 internal static class PoolerProductionChecks
 {

@@ -4,16 +4,12 @@ using PgCluster.Engine.Health;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// What a node lacks until it is ready: its agent answers, its PostgreSQL runs in the role that the cluster gives it, a standby streams
-/// from the primary on its timeline, it is in service, and the observers agree that it is well. Pure: everything it knows is in the look.
+/// Decides whether a node is ready: its agent responds, PostgreSQL runs in the assigned role, a standby streams on the primary's timeline,
+/// the node is in service, and the observers agree that it is healthy. It is a pure function of the snapshot.
 /// </summary>
 internal static class ReadinessRule
 {
-    /// <summary>
-    /// What it lacks, each in words; none when it is what is asked for. What follows from something else that is missing is not said.
-    /// </summary>
-    /// <param name="look">What was found.</param>
-    /// <param name="condition">What it is to be.</param>
+    /// <summary>Lists the unmet requirements of the condition. Those that follow from another unmet one are omitted.</summary>
     public static NodeReadiness Judge(ReadinessSnapshot look, string name, NodeCondition condition)
     {
         if (look.View.Nodes.FirstOrDefault(n => n.Name == name) is not { } node)
@@ -64,7 +60,7 @@ internal static class ReadinessRule
 
     private static string? Service(NodeObservation node) => node.Node.Suspended is { } suspended ? $"it is {suspended}" : null;
 
-    /// <summary>A node whose agent does not answer is seen so by the observers too: said once.</summary>
+    /// <summary>Null for a node whose agent does not respond, which is already reported.</summary>
     private static string? Health(ReadinessSnapshot look, NodeObservation node) => (node.Postgres, look.Consensus) switch
     {
         (null, _) => null,
@@ -80,6 +76,6 @@ internal static class ReadinessRule
     private static string Evidence(NodeObservation node) => node.Node.Evidence.Length > 0 ? $" ({node.Node.Evidence})" : "";
 }
 
-/// <summary>What one look found of everything that nodes can be waited for.</summary>
-/// <param name="Consensus">What the observers agree on; null when that is not known.</param>
+/// <summary>The inputs of one readiness check.</summary>
+/// <param name="Consensus">The health observers' consensus; null when unknown.</param>
 internal sealed record ReadinessSnapshot(ClusterView View, ConsensusView? Consensus);

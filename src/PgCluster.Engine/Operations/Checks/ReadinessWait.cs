@@ -2,8 +2,8 @@ using System.Globalization;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Looks again and again until all nodes that are waited for are ready in one and the same look.</summary>
-/// <param name="look">Looks at the cluster.</param>
+/// <summary>Polls the cluster until all requested nodes are ready in the same snapshot.</summary>
+/// <param name="look">Takes a snapshot.</param>
 internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapshot>> look, TimeProvider time)
 {
     /// <summary>The longest wait.</summary>
@@ -13,11 +13,10 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
 
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Waits, and gives the look in which all were ready.</summary>
+    /// <summary>Returns the view in which all nodes were ready.</summary>
     /// <param name="names">The nodes; null for all current members, except a reserved one.</param>
-    /// <param name="condition">What for.</param>
-    /// <param name="timeout">How long: 1 ms to <see cref="Longest"/>.</param>
-    /// <param name="looked">Told after each look what each node lacks.</param>
+    /// <param name="timeout">From 1 ms to <see cref="Longest"/>.</param>
+    /// <param name="looked">Called after each poll with the readiness of each node.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.NodeNotReady"/>, <see cref="Reason.NodeNotFound"/> or <see cref="Reason.InvalidArgument"/>.
     /// </exception>
@@ -51,7 +50,7 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
                 }
                 catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum)
                 {
-                    // etcd went away in the middle of a look: it may come back in time.
+                    // etcd became unreachable during the poll. It may recover before the timeout.
                     silence = e.Message;
                 }
 

@@ -3,7 +3,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>What WAL and rows the slots hold back, and whether the slots of other programs would survive a failover.</summary>
+/// <summary>Checks the WAL and rows that slots retain, and whether the slots of other programs would survive a failover.</summary>
 internal static class SlotCheckup
 {
     // A quarter of the default autovacuum_freeze_max_age: from that age on, autovacuum scans every table again and again in vain.
@@ -78,7 +78,7 @@ internal static class SlotCheckup
         }
     }
 
-    /// <summary>Of those that the agents keep themselves they bound what is kept (rejoin.slot_wal_limit).</summary>
+    /// <summary>Skips the agents' own slots, whose WAL is limited by rejoin.slot_wal_limit.</summary>
     private static PreflightCheck Retention(string name, PostgresStatus server) =>
         (server.Slots.Count(s => s.Logical || !IsOurs(s)), server.SlotWalKeepMegabytes) switch
         {
@@ -93,7 +93,7 @@ internal static class SlotCheckup
                 string.Create(CultureInfo.InvariantCulture, $"slots retain at most {limit} MiB of WAL")),
         };
 
-    /// <summary>A slot of a standby that nobody uses keeps its WAL until the disk is full, or until its limit.</summary>
+    /// <summary>An inactive slot on a standby retains WAL until the disk is full or the slot reaches its limit.</summary>
     private static PreflightCheck? Forgotten(string name, PostgresStatus standby, IReadOnlyList<string> declared)
     {
         var slots = standby.Slots.Where(s => s is { Active: false, Synced: false, RestartLsn: not null })

@@ -26,7 +26,6 @@ internal sealed class StandbyLag(TimeProvider time)
         && standby.Lsn > primaryLater.Lsn;
 
     /// <summary>Records one round of probes.</summary>
-    /// <param name="end">How far the cluster's WAL goes.</param>
     /// <param name="servers">Every server whose agent answered in this round.</param>
     /// <param name="own">The agent's own server in this round; null when its probe failed.</param>
     public void Record(WalEnd end, IEnumerable<PostgresStatus> servers, PostgresStatus? own)
@@ -36,7 +35,7 @@ internal sealed class StandbyLag(TimeProvider time)
             _isAhead = servers.Any(server => IsAhead(_own, server));
             (_own, _sampledAt) = (own, time.GetTimestamp());
 
-            // A new primary may write at a lower position than the old one: what lay beyond it will never be replayed.
+            // A new primary may write at a lower position than the old one. Samples beyond that position will never be replayed.
             _unreplayed.RemoveAll(s => own?.Role == NodeRole.Primary || s.Lsn <= own?.ReplayLsn || (end.HasPrimary && s.Lsn > end.Lsn));
             if (end.Lsn is { } written && (_unreplayed.Count == 0 || written > _unreplayed[^1].Lsn))
             {
@@ -65,7 +64,7 @@ internal sealed class StandbyLag(TimeProvider time)
                 return status;
             }
 
-            // Record has dropped what the last round found replayed, so a status older than that round adds no lag.
+            // Record drops the samples that were replayed by the last round, so a status older than that round adds no lag.
             var oldest = _unreplayed.FindIndex(s => s.Lsn > replayed);
             var seconds = oldest < 0 ? 0 : time.GetElapsedTime(_unreplayed[oldest].At, _sampledAt).TotalSeconds;
             return status with

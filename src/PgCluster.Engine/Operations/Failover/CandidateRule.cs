@@ -13,7 +13,6 @@ internal static class CandidateRule
     private const long LagUnit = 1 << 20;
 
     /// <summary>Returns a verdict for every node, the best candidate first.</summary>
-    /// <param name="nodes">All nodes.</param>
     /// <param name="primary">The current or the failed primary; null when unknown.</param>
     /// <param name="forced">True when no primary is running.</param>
     /// <param name="maxLagBytes">The maximum replay lag of a candidate in a planned failover, in bytes.</param>
@@ -25,7 +24,7 @@ internal static class CandidateRule
             .Where(n => n.Node.Role != NodeRole.Primary).Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
         var judged = nodes.Select(n => (Node: n, Objections: Objections(n, primary, forced, maxLagBytes, newestTimeline))).ToArray();
 
-        // A node that was not tried is assumed to have the primary's faults.
+        // A node that was not tested is assumed to have the primary's faults.
         var ranked = judged.Where(j => j.Objections.Count == 0).Select(j => j.Node)
             .OrderBy(n => (n.Serving is null ? primary : n)?.ServingFaults).ThenBy(n => n.Serving is null)
             .ThenBy(n => RankingKeyOf(n, forced), NodePreference.InPlaceOf(primary?.Node.FailureDomain))

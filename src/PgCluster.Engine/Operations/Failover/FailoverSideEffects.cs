@@ -8,7 +8,6 @@ internal static class FailoverSideEffects
     private const int MaxListed = 10;
 
     /// <summary>The checks of a planned failover.</summary>
-    /// <param name="primary">The primary.</param>
     /// <param name="target">The node to promote; null when no node is eligible.</param>
     internal static IEnumerable<PreflightCheck> Checks(ClusterView view, NodeObservation primary, string? target, FailoverRequest request)
     {

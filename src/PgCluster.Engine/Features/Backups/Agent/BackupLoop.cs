@@ -33,7 +33,7 @@ internal sealed partial class BackupLoop(NodeContext node, NodeRecovery recovery
     {
         try
         {
-            // The disk remembers an unfinished restore that etcd has lost, or that version 0.2.0 began.
+            // The disk still records an unfinished restore that etcd has lost, or that version 0.2.0 began.
             if (node.BackupState.HasReplacedData != false || node.Restore is not null)
             {
                 recovery.ReportReplacedData();

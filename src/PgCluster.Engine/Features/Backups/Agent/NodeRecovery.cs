@@ -71,7 +71,7 @@ internal sealed partial class NodeRecovery(BackupWork owner)
             ? json.AsMemory(offset, Math.Min(PageBytes, json.Length - offset))
             : throw new PgClusterException(Reason.PlanStale, $"{Node.Self.Name} no longer has the result of the search");
 
-    /// <summary>Tries the side server of a restore again, because an operator may have corrected its host since.</summary>
+    /// <summary>Tests the side server of a restore again, because an operator may have corrected its host since.</summary>
     public Task RetryServingAsync(CancellationToken cancellationToken) => _state?.Server is null ? Task.CompletedTask : ExclusivelyAsync(
         async () =>
         {

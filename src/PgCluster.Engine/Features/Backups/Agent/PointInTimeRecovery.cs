@@ -31,7 +31,7 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
         }
     }
 
-    /// <summary>Tries the restored server as an application would, and replaces the checks that follow from that.</summary>
+    /// <summary>Tests the restored server as an application would, and replaces the earlier results.</summary>
     public static async Task TryServingAsync(NodeContext node, IRestoredCopy copy, CancellationToken cancellationToken)
     {
         var data = await copy.TryServingAsync(cancellationToken);
@@ -41,7 +41,7 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
         copy.Server = copy.Server with { Checks = [.. checks] };
     }
 
-    /// <summary>A test proves the repository, so it uses no other WAL.</summary>
+    /// <summary>A test restore verifies the repository, so it uses no other WAL.</summary>
     public async Task<RepositoryView> SurveyAsync()
     {
         var view = order.Purpose == RecoveryPurposes.Restore

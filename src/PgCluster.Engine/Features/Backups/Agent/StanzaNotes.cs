@@ -4,7 +4,7 @@ using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Features.Backups;
 
-/// <summary>Reads whose stanza the repository has. On the leader, keeps the notes of the newest backup current.</summary>
+/// <summary>Reads which cluster owns the stanza. On the leader, keeps the notes of the newest backup current.</summary>
 internal sealed class StanzaNotes(NodeContext node)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
@@ -78,7 +78,7 @@ internal sealed class StanzaNotes(NodeContext node)
         await node.Backups.Repository.ReadAsync(CatalogDepth.Backups, cancellationToken) is { Backups: [.., var newest] } catalog
         && await VerifyOwnerAsync(catalog.SystemIdentifier, catalog.Owner, cancellationToken) ? newest.Label : null;
 
-    /// <summary>The primary's own files count too, because the applications depend on what is in force.</summary>
+    /// <summary>Includes the primary's own files, because applications depend on the settings in effect.</summary>
     private async Task<ClusterManifest> ReadManifestAsync(SettingsRecord record, TrialScope scope, CancellationToken cancellationToken)
     {
         var server = await new SettingsCommands(node).ReadAsync(cancellationToken);

@@ -35,7 +35,7 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             ? new RestoreVersionChecks(cluster, request, system.MajorVersion)
             : null;
 
-        // A second call continues with the server that the first one left, so what was inspected is what replaces the cluster.
+        // A second call continues with the first call's server, so that the inspected data replaces the cluster.
         var state = await cluster.Peers.Backups(node.Name).GetRecoveryAsync(cancellationToken);
         var running = state is { IsUnfinished: true } ? state : null;
         var continues = running is not null
@@ -131,7 +131,9 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
 
 /// <param name="Continues">True when the node already runs this recovery, or has finished it.</param>
 /// <param name="IsInspected">True when the plan already shows the result of the recovery.</param>
-/// <param name="Discards">What is lost whatever time the recovery reaches; null when that time decides.</param>
+/// <param name="Discards">
+/// The data that is lost regardless of the time that the recovery reaches; null when the loss depends on that time.
+/// </param>
 internal sealed record RestoreAssessment(
     RestorePlan Plan, ClusterView View, RecoveryOrder Order, bool Continues, bool IsInspected, string? Discards)
 {

@@ -67,7 +67,7 @@ internal interface IRestoredCopy : IAsyncDisposable
     /// <summary>Surveys the data, and then disables the subscriptions and sets the agents' passwords.</summary>
     Task<DataSurvey> ExamineAsync(CancellationToken cancellationToken);
 
-    /// <summary>Tries what an application would get from the temporary server.</summary>
+    /// <summary>Tests whether the temporary server could serve applications.</summary>
     Task<ServingSurvey> TryServingAsync(CancellationToken cancellationToken);
 
     /// <summary>Stops the promoted server, so that the copy can be installed.</summary>

@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Features.Backups;
 
-/// <summary>Which backups depend on which, and what the removal of one gives up.</summary>
+/// <summary>The dependencies between backups, and the consequences of removing one.</summary>
 internal static class BackupChain
 {
     /// <param name="backups">Oldest first.</param>

@@ -25,7 +25,7 @@ internal static class ExpiryRule
     public static int? FullBackupsToKeep(
         BackupConfig config, BackupCatalog catalog, ClusterRecord? cluster, RestoreRecord? restore, DateTimeOffset now)
     {
-        // A former system without a lower version is an upgrade that was taken back. Version 0.2.0 marked the backup after a restore only
+        // A former system without a lower version is an upgrade that was rolled back. Version 0.2.0 marked the backup after a restore only
         // with the id of that restore.
         var regular = catalog.Systems.Where(system => system == catalog || system.MajorVersion < catalog.MajorVersion)
             .SelectMany(system => FullsOf(system).ExceptBy([.. system.ExtraBackups, .. system.IncompleteBackups], backup => backup.Label))

@@ -25,8 +25,8 @@ internal static class RestoreRule
         var installs = isPending && restore.Node == s.Self;
         var isOfAnotherSystem = s.Server.SystemIdentifier != restore.SystemIdentifier;
 
-        // A swap of directories that was cut short leaves no readable data directory. A damaged pg_control looks foreign.
-        // Another leader must stop before the installation, which collects the end of its WAL.
+        // An interrupted directory swap leaves no readable data directory. A damaged pg_control appears to be another cluster's. Another
+        // leader must stop before the installation, which collects the end of its WAL.
         if (restore.Replaces(s.Server) || (isPending && s.Server.SystemIdentifier is null)
             || (installs && (s.Server.HalfRewound || isOfAnotherSystem)))
         {

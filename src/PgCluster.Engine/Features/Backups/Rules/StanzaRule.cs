@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace PgCluster.Engine.Features.Backups;
 
-/// <summary>Decides whose stanza the repository has. Neither its name nor its version proves that it is this cluster's.</summary>
+/// <summary>Decides which cluster owns the stanza. Neither its name nor its version proves that it is this cluster's.</summary>
 internal static class StanzaRule
 {
     public static bool IsOwn(string? stanzaIdentifier, ClusterRecord? cluster) =>

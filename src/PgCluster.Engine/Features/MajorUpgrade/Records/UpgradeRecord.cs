@@ -78,7 +78,9 @@ internal sealed record UpgradeRecord(string Id, string Phase, int From, int To, 
     /// <summary>A former primary may have commits that no other node has, and so may every node after an operator's rollback.</summary>
     public bool NeedsCopyOf(NodeRole role) => role == NodeRole.Primary || Node == RollbackNode;
 
-    /// <summary>True when the server has the data of a version that the cluster has left. It must not run, vote or lead.</summary>
+    /// <summary>
+    /// True when the server has the data of a version that the cluster has left. It must not run, vote or become the leader.
+    /// </summary>
     public bool Replaces(PostgresStatus? server) => ReplacedIdentifiers.Contains(server?.SystemIdentifier);
 
     public bool KeepsOldVersionOn(string node) => Phase == UpgradePhases.Upgraded && RollbackNode == node;

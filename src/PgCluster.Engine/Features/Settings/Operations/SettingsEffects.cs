@@ -3,7 +3,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Settings;
 
-/// <summary>What a change of settings or rules does to the applications: as predicted for its plan, and as found afterwards.</summary>
+/// <summary>Predicts how a change of settings or rules affects applications, and verifies that afterwards.</summary>
 /// <param name="view">The cluster before the change, with each node's <see cref="ServingSurvey"/>.</param>
 internal sealed class SettingsEffects(ClusterView view, SettingsProposal proposal, ClusterConfig config)
 {

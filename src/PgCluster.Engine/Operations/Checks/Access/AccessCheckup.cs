@@ -3,13 +3,12 @@ using PgCluster.Engine.Access;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Names what a configuration leaves open, for <c>Test-PgCluster</c> and the start of a daemon. Warnings only: a cluster that runs so has
-/// to go on.
+/// Finds insecure settings, for <c>Test-PgCluster</c> and the start of a daemon. They are only warnings, because a cluster that uses them
+/// must keep running.
 /// </summary>
 internal static class AccessCheckup
 {
-    /// <summary>Every check.</summary>
-    /// <param name="openFiles">Its secrets and logs that every user of this machine can read.</param>
+    /// <param name="openFiles">The configuration's secrets and logs that every user of this machine can read.</param>
     public static IEnumerable<PreflightCheck> Run(ClusterConfig config, IEnumerable<string> openFiles)
     {
         if (config.Tls.Enabled)

@@ -3,7 +3,7 @@ using static PgCluster.Engine.Operations.CertificateExpiry;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Says in time that certificates end. Those of a cluster are usually made on one day, and then no agent reaches another.
+/// Warns before certificates expire. A cluster's certificates usually expire together, and then no agent can reach another.
 /// </summary>
 internal static class CertificateCheckup
 {
@@ -11,7 +11,7 @@ internal static class CertificateCheckup
     private static readonly TimeSpan Soon = TimeSpan.FromDays(30);
     private static readonly TimeSpan Urgent = TimeSpan.FromDays(7);
 
-    /// <summary>A check for each that needs somebody, or else one for the first to end.</summary>
+    /// <summary>One check for each certificate that needs attention, and always one for the first to expire.</summary>
     public static IEnumerable<PreflightCheck> Run(IEnumerable<(string Host, CertificateExpiry File)> found, DateTimeOffset now) =>
         found.OrderBy(f => f.File.At).Select(f => Judge(f.Host, f.File, f.File.At - now))
             .Where((check, i) => i == 0 || check.Status != CheckStatus.Passed);

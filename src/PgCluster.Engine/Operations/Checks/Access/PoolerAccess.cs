@@ -4,19 +4,19 @@ using PgCluster.Engine.Features.Settings;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>
-/// Whether every standby would let the poolers in as the primary does. pg_hba.conf is not replicated, and PgBouncer 1.22 and later drops
-/// everybody who waits for a pool whose first login is refused. What only the server can judge (samenet, groups of roles, patterns) is no
-/// reason for a warning.
+/// Checks that every standby would admit the poolers as the primary does. pg_hba.conf is not replicated, and PgBouncer 1.22 and later
+/// disconnects all clients that wait for a pool whose first login is refused. Rules that only the server can evaluate (samenet, role
+/// groups, patterns) cause no warning.
 /// </summary>
 internal static class PoolerAccess
 {
     private const string Name = "PoolerAccess";
 
-    /// <summary>The hosts whose addresses the check wants to know.</summary>
+    /// <summary>The host names that must be resolved for the check.</summary>
     public static IEnumerable<string> Hosts(ClusterConfig config, IEnumerable<PoolerInfo> poolers, IEnumerable<HbaRule> lines) =>
         poolers.Select(p => HostOf(p, config)).Concat(lines.Select(l => l.HostName).OfType<string>()).Distinct(StringComparer.Ordinal);
 
-    /// <summary>Nothing where the lines of the primary, or of all standbys, are not known.</summary>
+    /// <summary>Empty when the rules of the primary, or of all standbys, are unknown.</summary>
     public static IEnumerable<PreflightCheck> Check(CheckupFacts facts)
     {
         var servers = facts.View.Nodes.Select(n => (n.Name, n.Postgres?.Role, Lines: facts.Settings.GetValueOrDefault(n.Name)?.Access))
@@ -51,7 +51,7 @@ internal static class PoolerAccess
             ];
     }
 
-    // A pooler beside a node may listen on loopback alone.
+    // A pooler on a node's host may listen only on the loopback address.
     private static string HostOf(PoolerInfo pooler, ClusterConfig config) =>
         config.Nodes.FirstOrDefault(n => n.Name == pooler.Node)?.Host ?? pooler.Host;
 
