@@ -54,15 +54,20 @@ internal static class Schedule
         var nodes = await new ClusterObserver(cluster).ObserveNodesAsync(cancellationToken);
         var failed = plan.Checks.Where(c => c.Status == CheckStatus.Failed).ToArray();
         var isFailover = request.Kind == OperationKinds.Failover;
-        var problem = request.At <= requestedAt ? $"the time {request.At.ToUniversalTime():u} is in the past"
-            : others.Count >= Most ? string.Create(CultureInfo.InvariantCulture, $"the cluster already has {Most} scheduled operations")
-            : isFailover && others.FirstOrDefault(o => o.Operation.Kind == request.Kind).Operation is { } other
-                ? $"failover {other.Id} is already scheduled for {other.At.ToUniversalTime():u}; cancel it first"
-            : isFailover && (plan.Forced || plan.From is null) ? "a failover can be scheduled only while the cluster has a primary"
-            : isFailover && request.Target == plan.From ? $"{plan.From} is already the primary"
-            : failed.FirstOrDefault(c => c.Reason == Reason.NodeNotFound)?.Evidence
+        var problem = request.Kind switch
+        {
+            _ when request.At <= requestedAt => $"the time {request.At.ToUniversalTime():u} is in the past",
+            _ when others.Count >= Most =>
+                string.Create(CultureInfo.InvariantCulture, $"the cluster already has {Most} scheduled operations"),
+            OperationKinds.Failover when others.FirstOrDefault(o => o.Operation.Kind == request.Kind).Operation is { } other =>
+                $"failover {other.Id} is already scheduled for {other.At.ToUniversalTime():u}; cancel it first",
+            OperationKinds.Failover when plan.Forced || plan.From is null =>
+                "a failover can be scheduled only while the cluster has a primary",
+            OperationKinds.Failover when request.Target == plan.From => $"{plan.From} is already the primary",
+            _ => failed.FirstOrDefault(c => c.Reason == Reason.NodeNotFound)?.Evidence
                 ?? VersionChecks.CurrentAgents(nodes.Select(n => (n.Name, n.Node.AgentVersion)), "run scheduled operations")
-                    .FirstOrDefault()?.InOneLine();
+                    .FirstOrDefault()?.InOneLine(),
+        };
         return problem is null
             ? (request with { From = isFailover ? plan.From : null }, failed)
             : throw new PgClusterException(Reason.InvalidArgument, $"cannot schedule the {request.Kind}: {problem}");

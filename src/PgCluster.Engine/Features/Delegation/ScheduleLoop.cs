@@ -66,11 +66,14 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
         }
 
         var cause = _failures.TryGetValue(due.Id, out var failure) ? $": {failure.Error}" : "";
-        var skipped = due.IsStarted ? "its agent stopped while it was running; check the cluster with Test-PgCluster"
-            : due.From is { } from && from != self ? $"{self} has replaced {from} as the primary since it was scheduled"
-            : state.IsSuspended ? "the cluster is in maintenance mode"
-            : isLate ? $"it could not start within {DurationText.Format(Window)}{cause}"
-            : null;
+        var skipped = due switch
+        {
+            { IsStarted: true } => "its agent stopped while it was running; check the cluster with Test-PgCluster",
+            { From: { } former } when former != self => $"{self} has replaced {former} as the primary since it was scheduled",
+            _ when state.IsSuspended => "the cluster is in maintenance mode",
+            _ when isLate => $"it could not start within {DurationText.Format(Window)}{cause}",
+            _ => null,
+        };
         if (skipped is not null)
         {
             await FinishAsync(due, entry, skipped, cancellationToken);

@@ -18,17 +18,20 @@ internal static class FirstStartRule
         var unclear = Names(nodes.Where(n => n.Report is { Postgres.Data: DataDirectoryState.Unknown or DataDirectoryState.Other }));
         var servers = nodes.Where(n => n.Report is { Postgres.Data: DataDirectoryState.Cluster }).ToArray();
         var primaries = servers.Where(n => n.Report!.Postgres.Role != NodeRole.Standby).ToArray();
-        return found.Length > 0 ? $"PostgreSQL on {found} was running before its agent started; run Initialize-PgCluster to adopt it"
-            : config.Patroni.Urls.Count > 0 ? "patroni.urls is set; run Initialize-PgCluster -FromPatroni to adopt the cluster"
-            : taken.Length > 0 ? $"a server that is not running in nodes.data_directory uses the port of {taken}"
-            : silent.Length > 0 ? $"no agent has reported yet for {silent}"
-            : unclear.Length > 0 ? $"the content of the data directory of {unclear} is not recognized"
-            : servers.Length == 0 ? "no node has a database yet; run Initialize-PgCluster -New to create one"
-            : servers.Select(n => n.Report!.Postgres.SystemIdentifier).Distinct(StringComparer.Ordinal).Count() > 1
-                ? $"{Names(servers)} have different system identifiers"
-            : primaries.Length == 0 ? $"{Names(servers)} are standbys, and there is no primary"
-            : primaries.Length > 1 ? $"{Names(primaries)} have the data directories of primaries, but a cluster can have only one"
-            : null;
+        return (Servers: servers.Length, Primaries: primaries.Length) switch
+        {
+            _ when found.Length > 0 => $"PostgreSQL on {found} was running before its agent started; run Initialize-PgCluster to adopt it",
+            _ when config.Patroni.Urls.Count > 0 => "patroni.urls is set; run Initialize-PgCluster -FromPatroni to adopt the cluster",
+            _ when taken.Length > 0 => $"a server that is not running in nodes.data_directory uses the port of {taken}",
+            _ when silent.Length > 0 => $"no agent has reported yet for {silent}",
+            _ when unclear.Length > 0 => $"the content of the data directory of {unclear} is not recognized",
+            { Servers: 0 } => "no node has a database yet; run Initialize-PgCluster -New to create one",
+            _ when servers.Select(n => n.Report!.Postgres.SystemIdentifier).Distinct(StringComparer.Ordinal).Count() > 1 =>
+                $"{Names(servers)} have different system identifiers",
+            { Primaries: 0 } => $"{Names(servers)} are standbys, and there is no primary",
+            { Primaries: > 1 } => $"{Names(primaries)} have the data directories of primaries, but a cluster can have only one",
+            _ => null,
+        };
     }
 
     private static string Names(IEnumerable<(string Name, NodeReport? Report)> nodes) => string.Join(" and ", nodes.Select(n => n.Name));

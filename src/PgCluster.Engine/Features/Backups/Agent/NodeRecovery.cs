@@ -32,12 +32,7 @@ internal sealed partial class NodeRecovery(BackupWork owner)
 
     public Task StartAsync(RecoveryOrder order, CancellationToken cancellationToken) => ExclusivelyAsync(async () =>
     {
-        var busy = _isClosed ? "is stopping"
-            : Node.Jobs.Current is { Info.Kind: JobKinds.Restore } job ? $"is busy with a {job.Info}"
-            : await IsCopyNeededAsync(order, cancellationToken) ? "has not installed the restored data yet"
-            : _state is { IsUnfinished: true } ? $"has an unfinished {_state.Order.Purpose}"
-            : null;
-        if (busy is not null)
+        if (await WhyBusyAsync(order, cancellationToken) is { } busy)
         {
             throw new PgClusterException(Reason.LockHeld, $"the agent of {Node.Self.Name} {busy}")
             {
@@ -147,6 +142,26 @@ internal sealed partial class NodeRecovery(BackupWork owner)
         _isClosed = true;
         return EndAsync();
     }, CancellationToken.None);
+
+    private async Task<string?> WhyBusyAsync(RecoveryOrder order, CancellationToken cancellationToken)
+    {
+        if (_isClosed)
+        {
+            return "is stopping";
+        }
+
+        if (Node.Jobs.Current is { Info.Kind: JobKinds.Restore } job)
+        {
+            return $"is busy with a {job.Info}";
+        }
+
+        if (await IsCopyNeededAsync(order, cancellationToken))
+        {
+            return "has not installed the restored data yet";
+        }
+
+        return _state is { IsUnfinished: true } ? $"has an unfinished {_state.Order.Purpose}" : null;
+    }
 
     /// <summary>
     /// All recoveries use one directory, which holds the cluster's only current data from the commit of a restore until its installation.

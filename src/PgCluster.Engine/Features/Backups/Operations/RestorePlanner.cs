@@ -59,11 +59,14 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             .. node.Backup!.IsReadOnly == true ? None : [RestoreChecks.OfExpiry(view)],
         ]) with { Node = node.Name, To = request.SideServer ? null : node.Name };
         var isForeign = node.Backup!.IsReadOnly == true || (node.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier);
-        var always = request.SideServer ? (order.IsInPlace ? $"the data files of {node.Name}" : "nothing")
-            : isForeign ? $"all current data of cluster {view.Cluster}"
-            : system.IsFormer ? $"every commit after the target, and all since the cluster left PostgreSQL {system.MajorVersion}"
-            : !choice.Range.IsCurrent ? $"every commit since the cluster left timeline {choice.Range.Timeline}"
-            : null;
+        var always = request switch
+        {
+            { SideServer: true } => order.IsInPlace ? $"the data files of {node.Name}" : "nothing",
+            _ when isForeign => $"all current data of cluster {view.Cluster}",
+            _ when system.IsFormer => $"every commit after the target, and all since the cluster left PostgreSQL {system.MajorVersion}",
+            _ when !choice.Range.IsCurrent => $"every commit since the cluster left timeline {choice.Range.Timeline}",
+            _ => null,
+        };
         var plan = new RestorePlan
         {
             Node = node.Name,

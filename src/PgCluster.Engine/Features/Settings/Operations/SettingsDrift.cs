@@ -54,13 +54,16 @@ internal static class SettingsDrift
         {
             var setting = server.Settings.GetValueOrDefault(name);
             var written = setting?.FileValue is { } text ? SettingText.Normalize(text, setting) : null;
-            var cause = setting is { PendingRestart: true } ? "a restart is pending"
-                : name == SettingPolicy.Revision ? null
-                : setting is { Source: SettingSource.CommandLine } && !SettingText.IsInForce(wanted.GetValueOrDefault(name), setting)
-                    ? "the postmaster's command line overrules it"
-                : written == wanted.GetValueOrDefault(name) || setting?.FileValue == wanted.GetValueOrDefault(name) ? null
-                : setting?.Source == SettingSource.AlterSystem ? "postgresql.auto.conf overrules it"
-                : "a configuration file was edited";
+            var cause = setting switch
+            {
+                { PendingRestart: true } => "a restart is pending",
+                _ when name == SettingPolicy.Revision => null,
+                { Source: SettingSource.CommandLine } given when !SettingText.IsInForce(wanted.GetValueOrDefault(name), given) =>
+                    "the postmaster's command line overrules it",
+                _ when written == wanted.GetValueOrDefault(name) || setting?.FileValue == wanted.GetValueOrDefault(name) => null,
+                { Source: SettingSource.AlterSystem } => "postgresql.auto.conf overrules it",
+                _ => "a configuration file was edited",
+            };
             if (cause is not null)
             {
                 yield return Value(name, node, wanted.GetValueOrDefault(name),

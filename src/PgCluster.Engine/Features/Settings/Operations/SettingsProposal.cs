@@ -108,21 +108,25 @@ internal sealed record SettingsProposal(
         var (scope, name, value) = edit;
         var setting = server.Settings.GetValueOrDefault(name);
         var stored = before?.Find(scope, name);
-        var problem = value is null && stored is not null ? null
-            : !SettingText.IsName(name) || (setting is null && !name.Contains('.', StringComparison.Ordinal))
-                ? "PostgreSQL has no such setting"
-                    + (Suggestion.For(name, server.Settings.Keys) is { } near ? $"; did you mean {near}?" : "")
-            : SettingPolicy.WhyRefused(name) is { } why ? why + (request.FileText is null ? "" : "; -Merge (--merge) skips such lines")
-            : value is null ? null
-            : value.AsSpan().ContainsAny('\n', '\r', '\0') ? "the value contains a line break"
-            : value == SettingSecrets.Lost
-                ? "the secret of that revision is no longer stored; write it into the file, or ******** to keep the current one"
-            : value == SettingSecrets.Mask && stored is null ? "the value is masked, and the cluster does not store the secret"
-            : scope != SettingValues.AllNodes && StandbyLimits.Names.Contains(name) ? "it must have the same value on all nodes"
-            : SettingText.IsMemory(setting) && value is not ("0" or "-1")
-                && request.Numbers?.Contains(name, StringComparer.OrdinalIgnoreCase) == true
-                ? $"the number {value} has no unit; write the size in quotes, for example '64MB'"
-            : null;
+        var problem = value switch
+        {
+            null when stored is not null => null,
+            _ when !SettingText.IsName(name) || (setting is null && !name.Contains('.', StringComparison.Ordinal)) =>
+                "PostgreSQL has no such setting"
+                    + (Suggestion.For(name, server.Settings.Keys) is { } near ? $"; did you mean {near}?" : ""),
+            _ when SettingPolicy.WhyRefused(name) is { } why =>
+                why + (request.FileText is null ? "" : "; -Merge (--merge) skips such lines"),
+            null => null,
+            _ when value.AsSpan().ContainsAny('\n', '\r', '\0') => "the value contains a line break",
+            SettingSecrets.Lost =>
+                "the secret of that revision is no longer stored; write it into the file, or ******** to keep the current one",
+            SettingSecrets.Mask when stored is null => "the value is masked, and the cluster does not store the secret",
+            _ when scope != SettingValues.AllNodes && StandbyLimits.Names.Contains(name) => "it must have the same value on all nodes",
+            "0" or "-1" => null,
+            _ when SettingText.IsMemory(setting) && request.Numbers?.Contains(name, StringComparer.OrdinalIgnoreCase) == true =>
+                $"the number {value} has no unit; write the size in quotes, for example '64MB'",
+            _ => null,
+        };
         return problem is null
             ? values.With(scope, name, value == SettingSecrets.Mask ? stored : value is null ? null : SettingText.Normalize(value, setting))
             : throw new PgClusterException(Reason.InvalidArgument, $"cannot change {name}: {problem}") { Target = name };
