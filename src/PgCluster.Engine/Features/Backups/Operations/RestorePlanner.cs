@@ -35,7 +35,7 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             ? new RestoreVersionChecks(cluster, request, system.MajorVersion)
             : null;
 
-        // A second call continues with the server that the first one left, so what was inspected is what replaces the cluster.
+        // A second call continues with the first call's server, so that the inspected data replaces the cluster.
         var state = await cluster.Peers.Backups(node.Name).GetRecoveryAsync(cancellationToken);
         var running = state is { IsUnfinished: true } ? state : null;
         var continues = running is not null
@@ -59,11 +59,14 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             .. node.Backup!.IsReadOnly == true ? None : [RestoreChecks.OfExpiry(view)],
         ]) with { Node = node.Name, To = request.SideServer ? null : node.Name };
         var isForeign = node.Backup!.IsReadOnly == true || (node.Postgres?.SystemIdentifier is { } own && own != survey.SystemIdentifier);
-        var always = request.SideServer ? (order.IsInPlace ? $"the data files of {node.Name}" : "nothing")
-            : isForeign ? $"all current data of cluster {view.Cluster}"
-            : system.IsFormer ? $"every commit after the target, and all since the cluster left PostgreSQL {system.MajorVersion}"
-            : !choice.Range.IsCurrent ? $"every commit since the cluster left timeline {choice.Range.Timeline}"
-            : null;
+        var always = request switch
+        {
+            { SideServer: true } => order.IsInPlace ? $"the data files of {node.Name}" : "nothing",
+            _ when isForeign => $"all current data of cluster {view.Cluster}",
+            _ when system.IsFormer => $"every commit after the target, and all since the cluster left PostgreSQL {system.MajorVersion}",
+            _ when !choice.Range.IsCurrent => $"every commit since the cluster left timeline {choice.Range.Timeline}",
+            _ => null,
+        };
         var plan = new RestorePlan
         {
             Node = node.Name,
@@ -131,7 +134,9 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
 
 /// <param name="Continues">True when the node already runs this recovery, or has finished it.</param>
 /// <param name="IsInspected">True when the plan already shows the result of the recovery.</param>
-/// <param name="Discards">What is lost whatever time the recovery reaches; null when that time decides.</param>
+/// <param name="Discards">
+/// The data that is lost regardless of the time that the recovery reaches; null when the loss depends on that time.
+/// </param>
 internal sealed record RestoreAssessment(
     RestorePlan Plan, ClusterView View, RecoveryOrder Order, bool Continues, bool IsInspected, string? Discards)
 {
