@@ -3,10 +3,9 @@ using System.Net.Sockets;
 
 namespace PgCluster.Adapters;
 
-/// <summary>The addresses of hosts, as this machine finds them.</summary>
 internal static class HostAddresses
 {
-    /// <summary>Looks all of them up at once. A host that is not found within the budget has no address.</summary>
+    /// <summary>Resolves all hosts concurrently. A host that is not resolved within the timeout has no address.</summary>
     public static async Task<IReadOnlyDictionary<string, IReadOnlyList<IPAddress>>> FindAsync(
         IEnumerable<string> hosts, TimeSpan budget, TimeProvider time, CancellationToken cancellationToken)
     {

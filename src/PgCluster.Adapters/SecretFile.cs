@@ -2,12 +2,10 @@ using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Adapters;
 
-/// <summary>Secrets live in files, never in options, variables or arguments, where others could read them.</summary>
+/// <summary>Secrets are stored in files, because other users could read options, variables or arguments.</summary>
 internal static class SecretFile
 {
-    /// <summary>
-    /// Its lines; none where it cannot be read, as on a workstation that has the servers' configuration and not their secrets.
-    /// </summary>
+    /// <summary>Empty if the file is unreadable, as on a workstation that has the servers' configuration but not their secrets.</summary>
     internal static string[] ReadLinesOrNone(string file)
     {
         try
@@ -54,8 +52,7 @@ internal static class SecretFile
     }
 
     /// <summary>
-    /// The keys, password files and server logs of a configuration that are on this machine and open to all its users. A group is
-    /// somebody's choice.
+    /// The configured keys, password files and server logs that all users of this host can access. Group access is considered intentional.
     /// </summary>
     public static IReadOnlyList<string> FindOpen(ClusterConfig config)
     {

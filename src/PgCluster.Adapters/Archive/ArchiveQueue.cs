@@ -95,7 +95,7 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
         }
     }
 
-    /// <summary>Notes that the archive may have these files already, and those that wait now.</summary>
+    /// <summary>Records that the archive may already have these files, and those that are queued.</summary>
     internal void Remember(IEnumerable<string> names)
     {
         if (names.Concat(Waiting(dataDirectory)).Concat(Inherited()).Distinct(StringComparer.Ordinal).ToList() is { Count: > 0 } all)

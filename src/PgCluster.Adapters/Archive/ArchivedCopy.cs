@@ -15,7 +15,7 @@ internal static partial class ArchivedCopy
     internal static async Task<bool> MatchesAsync(
         string dataDirectory, string file, string restoreCommand, OsAccount? owner, TimeProvider time, CancellationToken cancellationToken)
     {
-        // A command may remove what is older than %r.
+        // The command may remove the files older than %r.
         var script = Placeholder().Replace(
             restoreCommand, match => match.Value switch { "%f" => file, "%p" => Target, "%r" => new string('0', 24), _ => "%" });
         var restored = Path.Combine(dataDirectory, Target);

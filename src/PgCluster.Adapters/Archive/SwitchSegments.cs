@@ -28,7 +28,7 @@ internal static class SwitchSegments
             .GroupBy(path => WalSegment.Parse(Path.GetFileName(path), AnySegmentSize)?.Timeline ?? 0)
             .Where(files => files.Key > 0).OrderBy(files => files.Key).ToList();
 
-        // In rising order, because several timelines can begin in one segment.
+        // In ascending order, because several timelines can begin in one segment.
         foreach (var files in timelines.Skip(1))
         {
             try

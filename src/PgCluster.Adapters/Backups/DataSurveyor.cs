@@ -4,7 +4,7 @@ using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
 
-/// <summary>Logs in to every database of a server, and finds what a restore cannot take back on its own.</summary>
+/// <summary>Logs in to every database of a server, and finds the state that a restore alone cannot revert.</summary>
 internal sealed class DataSurveyor(ServerInstance server, Func<string, LocalPostgresOptions> loginTo)
 {
     private const string LoginsSql = """

@@ -7,7 +7,7 @@ namespace PgCluster.Adapters.Backups;
 /// <summary>Runs pgBackRest for the local server, as the server's user.</summary>
 internal sealed partial class PgBackRest(ServerInstance server, BackupConfig config)
 {
-    /// <summary>Ends the archive_command and the restore_command that the agent has written, and may therefore change.</summary>
+    /// <summary>The suffix of an archive_command or restore_command that the agent has written, and may therefore change.</summary>
     internal const string OwnCommandMark = " # written by PgCluster";
 
     private const string Program = "pgbackrest";

@@ -80,7 +80,7 @@ internal sealed class RestorePlaces(ServerInstance server)
             .Select(fields => new BackupLocation(fields[1], fields[0]) { WorkName = WorkName }),
     ];
 
-    /// <summary>Removes the copy. A swap that was cut short is taken back first.</summary>
+    /// <summary>Removes the restored files, after reverting an interrupted swap.</summary>
     internal void Remove()
     {
         if (Directory.Exists(Data.Work))

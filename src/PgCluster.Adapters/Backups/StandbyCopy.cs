@@ -30,7 +30,7 @@ internal sealed class StandbyCopy(ServerInstance server, UpstreamConfig upstream
             throw new PgClusterException(Reason.InvalidConfiguration, e.Message, e);
         }
 
-        // pg_basebackup has only its text. The side server writes its messages in English.
+        // pg_basebackup reports only the text of the error. The side server writes its messages in English.
         static bool IsRefusedLogin(string error) => error.Contains(": FATAL: ", StringComparison.Ordinal)
             && !error.Contains("max_wal_senders", StringComparison.Ordinal);
     }

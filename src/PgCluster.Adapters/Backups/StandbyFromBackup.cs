@@ -15,7 +15,7 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
     // A standby from the repository that did not begin to stream is replaced by a base backup.
     private bool _isUnconfirmed;
 
-    /// <summary>Returns false, with the work directories empty of it, when no backup is suitable or its restore fails.</summary>
+    /// <summary>Returns false, and leaves no restored files, when no backup is suitable or its restore fails.</summary>
     internal async Task<bool> TryRestoreAsync(
         UpstreamLink link, IReadOnlyList<BackupLocation> places, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {

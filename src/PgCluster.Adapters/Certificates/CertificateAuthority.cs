@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace PgCluster.Adapters.Certificates;
 
-/// <summary>Signs certificates with <paramref name="authority"/>, which has its key.</summary>
+/// <summary>Signs certificates with <paramref name="authority"/>, which must include its private key.</summary>
 internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 authority) : IDisposable
 {
     /// <summary>The default lifetime of a host's certificate, and the longest that macOS accepts, also from a private CA.</summary>
@@ -14,27 +14,29 @@ internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 a
     private const string ForClients = "1.3.6.1.5.5.7.3.2";
     private static readonly TimeSpan Lifetime = TimeSpan.FromDays(3650);
 
-    /// <summary>Makes a new one.</summary>
+    /// <summary>Creates a self-signed CA.</summary>
     internal CertificateAuthority(TimeProvider time, string name)
         : this(time, SelfSigned(name, time.GetUtcNow()))
     {
     }
 
-    /// <summary>Its own certificate, as PEM.</summary>
+    /// <summary>The CA's certificate, as PEM.</summary>
     internal string Certificate => authority.ExportCertificatePem() + "\n";
 
-    /// <summary>The key of a new one, as PEM.</summary>
+    /// <summary>The private key of a newly created CA, as PEM.</summary>
     internal string ExportKey()
     {
         using var key = authority.GetECDsaPrivateKey()!;
         return key.ExportPkcs8PrivateKeyPem() + "\n";
     }
 
-    /// <summary>A certificate for this machine and for more addresses, and its key, as PEM.</summary>
+    /// <summary>Issues a certificate and key, as PEM, for localhost and the given addresses.</summary>
     internal (string Certificate, string Key) Issue(string name, IReadOnlyList<IPAddress> hosts) =>
         Issue(name, ["localhost", "127.0.0.1", .. hosts.Select(host => host.ToString())], Lifetime);
 
-    /// <summary>A certificate and its key, as PEM. Without hosts it is a client's only. It ends with the authority at the latest.</summary>
+    /// <summary>
+    /// Issues a certificate and key, as PEM. Without hosts, it is only a client certificate. It expires no later than the CA.
+    /// </summary>
     internal (string Certificate, string Key) Issue(string name, IReadOnlyList<string> hosts, TimeSpan lifetime)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

@@ -4,7 +4,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Adapters.Certificates;
 
-/// <summary>Reads when the certificates of a configuration end on this machine.</summary>
+/// <summary>Reads the expiry times of the configured certificates on this host.</summary>
 internal static class CertificateFiles
 {
     public static IEnumerable<CertificateExpiry> Read(ClusterConfig config) =>
@@ -28,7 +28,7 @@ internal static class CertificateFiles
 
         if (caFile.Length > 0)
         {
-            // While a CA is replaced the file has two: the one that signed counts.
+            // During a CA replacement, the file has two CAs. Use the issuer.
             yield return Read(
                 section + ".ca_file", caFile, all => all.OrderBy(c => c.Subject == issuer).ThenBy(c => c.NotAfter).Last().NotAfter);
         }

@@ -4,8 +4,8 @@ using PgCluster.Adapters.Grpc;
 namespace PgCluster.Adapters.Certificates;
 
 /// <summary>
-/// What is made of certificate files, and made anew when a connection finds them changed. Only the first time are files that cannot be used
-/// an error.
+/// A value loaded from certificate files, and reloaded when a connection finds them changed. Invalid files are an error only on the first
+/// load.
 /// </summary>
 internal sealed class Renewable<T>(GrpcTlsOptions files, Func<GrpcTlsOptions, T> load)
 {
@@ -26,14 +26,14 @@ internal sealed class Renewable<T>(GrpcTlsOptions files, Func<GrpcTlsOptions, T>
             }
             catch (PgClusterException)
             {
-                // Between a new certificate and its key, the old pair goes on. Test-PgCluster names files that stay so.
+                // Keep the old pair until the new certificate and key match. Test-PgCluster reports files that stay invalid.
             }
 
             return _loaded;
         }
     }
 
-    // By content: cp -p keeps a file's time, and a link may be turned to another file.
+    // Compares content, because cp -p preserves the modification time, and a symbolic link may be repointed.
     private static string Fingerprint(GrpcTlsOptions files)
     {
         try

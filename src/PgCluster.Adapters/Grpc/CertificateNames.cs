@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace PgCluster.Adapters.Grpc;
 
-/// <summary>The common name of a certificate, then the names and addresses it is good for.</summary>
+/// <summary>The common name of a certificate, followed by the names and addresses for which it is valid.</summary>
 internal static class CertificateNames
 {
     internal static IReadOnlyList<string> Of(X509Certificate2 certificate)
@@ -18,7 +18,7 @@ internal static class CertificateNames
         return names;
     }
 
-    /// <summary>Those of a PEM file; null where none is named, or it cannot be read: whoever connects with it says why.</summary>
+    /// <summary>Null if no PEM file is named, or it is unreadable. A connection that uses the file reports the error.</summary>
     internal static IReadOnlyList<string>? Read(string file)
     {
         try

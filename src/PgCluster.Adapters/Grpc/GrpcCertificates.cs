@@ -5,15 +5,11 @@ using PgCluster.Adapters.Certificates;
 
 namespace PgCluster.Adapters.Grpc;
 
-/// <summary>Reads the files of <see cref="GrpcTlsOptions"/> into what either end of a TLS connection needs.</summary>
+/// <summary>Loads the files of <see cref="GrpcTlsOptions"/> for a TLS client or server.</summary>
 internal static class GrpcCertificates
 {
-    /// <summary>
-    /// The options for connecting: the peer must chain to the CA and its certificate must name the host or address connected to.
-    /// </summary>
-    /// <exception cref="PgClusterException">
-    /// InvalidConfiguration, with the file in Target: a file is missing or is not what it should be.
-    /// </exception>
+    /// <summary>The server's certificate must chain to the CA, and name the host or address of the connection.</summary>
+    /// <exception cref="PgClusterException">InvalidConfiguration: the file in Target is missing or invalid.</exception>
     public static SslClientAuthenticationOptions ForClient(GrpcTlsOptions tls)
     {
         return new SslClientAuthenticationOptions
@@ -25,10 +21,8 @@ internal static class GrpcCertificates
         };
     }
 
-    /// <summary>The options for accepting: a peer that shows no certificate of the CA does not get past the handshake.</summary>
-    /// <exception cref="PgClusterException">
-    /// InvalidConfiguration, with the file in Target: a file is missing or is not what it should be.
-    /// </exception>
+    /// <summary>The handshake fails unless the client presents a certificate of the CA.</summary>
+    /// <exception cref="PgClusterException">InvalidConfiguration: the file in Target is missing or invalid.</exception>
     public static SslServerAuthenticationOptions ForServer(GrpcTlsOptions tls)
     {
         return new SslServerAuthenticationOptions
@@ -47,7 +41,7 @@ internal static class GrpcCertificates
         var policy = new X509ChainPolicy
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,
-            // A cluster's own CA publishes no revocation list, and looking for one would hang a handshake on the network.
+            // A cluster's own CA publishes no revocation list, and an attempt to download one would block the handshake.
             RevocationMode = X509RevocationMode.NoCheck,
             DisableCertificateDownloads = true,
         };
@@ -101,8 +95,8 @@ internal static class GrpcCertificates
         new(Reason.InvalidConfiguration, message, inner) { Target = file };
 }
 
-/// <summary>The PEM files of one end of a mutual TLS connection. The same three on a client and on a server.</summary>
-/// <param name="CaFile">The authorities a peer must chain to; no other authority of this machine counts.</param>
-/// <param name="CertFile">The certificate this end shows, followed by its intermediates; null on a client that shows none.</param>
+/// <summary>The PEM files of a client or server for mutual TLS.</summary>
+/// <param name="CaFile">The CAs that a peer must chain to. The system's CAs are not trusted.</param>
+/// <param name="CertFile">The certificate to present, followed by its intermediates; null for a client without one.</param>
 /// <param name="KeyFile">The certificate's private key, not encrypted; null exactly when <paramref name="CertFile"/> is.</param>
 internal sealed record GrpcTlsOptions(string CaFile, string? CertFile, string? KeyFile);

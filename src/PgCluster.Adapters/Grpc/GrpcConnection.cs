@@ -6,15 +6,12 @@ using PgCluster.Adapters.Certificates;
 
 namespace PgCluster.Adapters.Grpc;
 
-/// <summary>Makes the channels that agents, poolers' keepers and etcd are called through.</summary>
+/// <summary>Creates the channels to agents, pooler controllers and etcd.</summary>
 internal static class GrpcConnection
 {
-    /// <summary>
-    /// Makes a channel; it connects with the first call, and again with the next one when its connection broke.
-    /// </summary>
-    /// <param name="address">http for plain-text HTTP/2 with prior knowledge, https for TLS; host and port count, nothing else.</param>
-    /// <param name="options">How to connect, and what to accept; null for the defaults.</param>
-    /// <exception cref="ArgumentException">TLS options go with an http address.</exception>
+    /// <summary>Creates a channel that connects on the first call, and reconnects on the next call after a failure.</summary>
+    /// <param name="address">http for plain-text HTTP/2 with prior knowledge, https for TLS. Only host and port are used.</param>
+    /// <exception cref="ArgumentException">TLS options are combined with an http address.</exception>
     /// <exception cref="PgClusterException">InvalidConfiguration: a certificate file cannot be used.</exception>
     public static GrpcChannel Open(Uri address, GrpcConnectionOptions? options = null)
     {
@@ -33,20 +30,19 @@ internal static class GrpcConnection
         });
         var handler = new SocketsHttpHandler
         {
-            // Left to itself the channel connects in its own way: it waits up to two minutes before it tries a peer again that was away,
-            // and fails every call meanwhile.
+            // By default, the channel waits up to two minutes before it reconnects, and fails every call meanwhile.
             ConnectCallback = (context, token) => ConnectAsync(context, ssl, token),
             UseProxy = false,
             UseCookies = false,
             AllowAutoRedirect = false,
             ActivityHeadersPropagator = null,
             EnableMultipleHttp2Connections = true,
-            // Room for a whole message of usual size, so that its sender need not wait for us in the middle.
+            // Large enough for a typical message, so that flow control does not stall its sender.
             InitialHttp2StreamWindowSize = 1024 * 1024,
             ConnectTimeout = options.ConnectTimeout,
             KeepAlivePingDelay = options.KeepAliveTime,
             KeepAlivePingTimeout = options.KeepAliveTimeout,
-            // gRPC servers hang up on clients that ping without a call.
+            // gRPC servers disconnect clients that ping without an active call.
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
         };
         return GrpcChannel.ForAddress(address, new GrpcChannelOptions
@@ -57,9 +53,8 @@ internal static class GrpcConnection
         });
     }
 
-    /// <summary>Calls once, and gives up after <paramref name="limit"/>, also when the machine's clock is set meanwhile.</summary>
-    /// <exception cref="RpcException">The call failed; <see cref="StatusCode.DeadlineExceeded"/> when its time was over.</exception>
-    /// <exception cref="OperationCanceledException">The token fired.</exception>
+    /// <summary>Calls once, with a timeout that changes of the system clock do not affect.</summary>
+    /// <exception cref="RpcException">The call failed; <see cref="StatusCode.DeadlineExceeded"/> for a timeout.</exception>
     public static async Task<T> WithinAsync<T>(
         TimeSpan limit, TimeProvider time, Func<CallOptions, AsyncUnaryCall<T>> call, Metadata? headers,
         CancellationToken cancellationToken)
@@ -67,7 +62,7 @@ internal static class GrpcConnection
         using var over = new TimeLimit(limit, time, cancellationToken);
         try
         {
-            // The server is told too, by the clock that the channel reads.
+            // The server gets the deadline too. The channel compares it with the system clock.
             var deadline = TimeProvider.System.GetUtcNow().UtcDateTime + limit;
             return await call(new CallOptions(headers, deadline, over.Token));
         }
@@ -94,7 +89,7 @@ internal static class GrpcConnection
                 return stream;
             }
 
-            // The handler would keep its first certificate for good; it makes no handshake on a stream that has had one.
+            // The handler would keep its first certificate indefinitely. It skips its handshake on a stream that already uses TLS.
             secured = new SslStream(stream);
             await secured.AuthenticateAsClientAsync(ssl.Current(), cancellationToken);
             return secured;
@@ -108,24 +103,23 @@ internal static class GrpcConnection
     }
 }
 
-/// <summary>How a channel connects, and what it accepts.</summary>
 internal record GrpcConnectionOptions
 {
-    /// <summary>How long one connection may take to be made, TLS included; a call's own deadline may end sooner.</summary>
+    /// <summary>Includes the TLS handshake. A call's own deadline may expire earlier.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// How long a connection with a call on it may be silent before the peer is asked whether it lives; at least one second.
-    /// etcd ends connections that ask more often than every five seconds.
+    /// The idle time before a keepalive ping during a call; at least one second. etcd closes connections that ping more often than every
+    /// five seconds.
     /// </summary>
     public TimeSpan KeepAliveTime { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long the peer has to answer that; then its calls fail. At least one second.</summary>
+    /// <summary>How long to wait for the response to a ping before the calls fail; at least one second.</summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The certificates for an https address; null trusts what the machine trusts and shows no certificate.</summary>
+    /// <summary>The certificates for an https address; null to trust the system's CAs and present no certificate.</summary>
     public GrpcTlsOptions? Tls { get; init; }
 
-    /// <summary>The largest message accepted, in bytes: 4 MiB as in every gRPC implementation, when nothing else is said.</summary>
+    /// <summary>In bytes. The default is the usual one of gRPC.</summary>
     public int MaxReceiveMessageSize { get; init; } = 4 * 1024 * 1024;
 }

@@ -2,20 +2,20 @@ using Grpc.Core;
 
 namespace PgCluster.Adapters.Grpc;
 
-/// <summary>What a failed call says of the peer.</summary>
+/// <summary>Interprets the errors of gRPC calls.</summary>
 internal static class GrpcFailure
 {
     /// <summary>
-    /// True when no answer came because the connection broke or was never made. The channel has other names than Unavailable for some of
-    /// these: certificates that do not fit, a ping without an answer, a peer that is closing.
+    /// True when the connection broke or could not be established. The channel uses statuses other than Unavailable for mismatched
+    /// certificates, an unanswered ping, and a peer that is closing.
     /// </summary>
     public static bool IsUnreachable(this RpcException failure) =>
         failure.StatusCode == StatusCode.Unavailable || failure.Status.DebugException is HttpRequestException or IOException;
 
-    /// <summary>What a person reads of it. The message of a failed call has all exceptions below it in it, with their stacks.</summary>
+    /// <summary>The error text for users. The exception's own message includes all inner exceptions and their stack traces.</summary>
     public static string Describe(this Exception failure) => failure switch
     {
-        // What broke a connection stands innermost; what is around it says that something did.
+        // Only the innermost exception names the cause of a connection failure.
         RpcException { Status.DebugException: { } cause } unanswered when unanswered.IsUnreachable() => cause.GetBaseException().Message,
         RpcException { StatusCode: StatusCode.Cancelled } call when call.Status.DebugException?.GetBaseException() is TimeoutException =>
             "the connection attempt timed out",

@@ -3,10 +3,9 @@ using Grpc.Core;
 
 namespace PgCluster.Adapters.Grpc;
 
-/// <summary>How a <see cref="Reason"/> travels: by name, in one trailer. The remedy has another.</summary>
+/// <summary>Transmits the name of a <see cref="Reason"/> in one trailer, and the remedy in another.</summary>
 internal static class GrpcReason
 {
-    /// <summary>The trailer that carries the name.</summary>
     internal const string TrailerName = "pgcluster-reason";
 
     // Binary, because a text trailer must be ASCII.
@@ -35,7 +34,7 @@ internal static class GrpcReason
         return new(new Status(ToStatusCode(failure.Reason), failure.Message), trailers);
     }
 
-    /// <summary>The status that says to any gRPC client what the reason says to ours.</summary>
+    /// <summary>The equivalent status code, for clients that do not read the trailer.</summary>
     private static StatusCode ToStatusCode(Reason reason) => reason switch
     {
         Reason.InvalidConfiguration or Reason.InvalidArgument => StatusCode.InvalidArgument,

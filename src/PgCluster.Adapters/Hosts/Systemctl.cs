@@ -22,7 +22,6 @@ internal sealed class Systemctl(TimeProvider time)
             IsActive: shown["ActiveState"] == "active");
     }
 
-    /// <summary>The properties of each unit.</summary>
     /// <param name="properties">Their names, with commas between them.</param>
     public async Task<IReadOnlyList<UnitProperties>> ShowAsync(
         string properties, IEnumerable<string> units, TimeSpan timeout, CancellationToken cancellationToken) => UnitProperties.Parse(
@@ -38,7 +37,7 @@ internal sealed class Systemctl(TimeProvider time)
 /// <summary>The state of a systemd unit.</summary>
 internal sealed record UnitState(bool IsInstalled, bool IsMasked, bool IsEnabled, bool IsActive);
 
-/// <summary>What systemctl show prints for one unit.</summary>
+/// <summary>The output of systemctl show for one unit.</summary>
 internal sealed class UnitProperties(string[] lines)
 {
     /// <summary>A property's value; empty when it was not printed.</summary>

@@ -21,8 +21,8 @@ internal sealed partial class PgUpgrade(
     internal string ConfigFile { get; init; } = server.MainConfigFile;
 
     /// <summary>
-    /// Keeps a server small and alone. Without background workers, neither a subscription nor a job scheduler acts on its data. An empty
-    /// archive_command retains the WAL, which archive_mode = off would let a checkpoint remove.
+    /// Limits a server's resources and isolates it. Without background workers, neither a subscription nor a job scheduler acts on its
+    /// data. An empty archive_command retains the WAL, which archive_mode = off would let a checkpoint remove.
     /// </summary>
     internal static string[] Isolation(int? major) =>
     [

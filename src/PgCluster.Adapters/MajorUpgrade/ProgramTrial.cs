@@ -116,7 +116,7 @@ internal sealed class ProgramTrial(ServerInstance server, ServerInstance next, S
         }
         catch (PgClusterException e)
         {
-            // Only its output tells a refused login from a finding.
+            // Only the output of pg_upgrade distinguishes a refused login from a failed check.
             _checks.Add(e.Message.Contains("connection to server", StringComparison.Ordinal)
                 ? new("PgUpgradeCheck", CheckStatus.Warning, $"pg_upgrade --check could not log in to {Node} as {survey.Superuser}",
                     "admit that role on the Unix socket, or rely on the rehearsal, which makes the same checks")

@@ -32,7 +32,7 @@ internal sealed class ServerUpgrade(ServerInstance server, ServerSql db, Upgrade
         _directory.Create(new(id, server.Major!.Value, to, UpgradeStages.Prepared));
         await PgUpgrade.InitializeAsync(next, survey, Data.Copy, _directory.NewWal, cancellationToken);
 
-        // Whatever is flushed now does not delay the clients later.
+        // Flush in advance, to shorten the clients' wait later.
         await _directory.FlushAsync(cancellationToken);
     }, cancellationToken);
 

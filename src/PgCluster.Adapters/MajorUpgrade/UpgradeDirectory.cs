@@ -103,7 +103,7 @@ internal sealed class UpgradeDirectory(ServerInstance server)
         }
     }
 
-    /// <summary>The stage file goes last, so that an interrupted removal is repeated.</summary>
+    /// <summary>The stage file is removed last, so that an interrupted removal is repeated.</summary>
     internal void Remove()
     {
         foreach (var path in Places.Skip(1).Select(place => place.Work).Concat([Data.Copy, Data.Old, Data.Work]).Where(Directory.Exists))

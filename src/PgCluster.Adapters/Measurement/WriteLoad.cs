@@ -6,9 +6,8 @@ using PgCluster.Engine.Features.Measurement;
 namespace PgCluster.Adapters.Measurement;
 
 /// <summary>
-/// Writers on the clients' route: each has a connection of its own and commits one row after the other, into a table that belongs to this
-/// run and has no constraint that could hide a doubled commit. Works through a pooler in transaction mode: nothing is prepared, nothing
-/// set.
+/// Test writers that connect as clients do. Each commits one row at a time on its own connection. The run's table has no constraint that
+/// could hide a duplicate commit. The writers use no prepared statements or session settings, so transaction pooling works.
 /// </summary>
 internal sealed class WriteLoad : IAsyncDisposable
 {
@@ -44,7 +43,7 @@ internal sealed class WriteLoad : IAsyncDisposable
         settings.Timeout = (int)(_uri.ConnectTimeout ?? options.ConnectTimeout).TotalSeconds;
         settings.CommandTimeout = (int)options.StatementTimeout.TotalSeconds;
 
-        // A route that hangs would not carry a request to cancel either.
+        // If the connection hangs, a cancel request would hang too.
         settings.CancellationTimeout = -1;
         settings.Pooling = false;
         settings.Enlist = false;
@@ -52,7 +51,7 @@ internal sealed class WriteLoad : IAsyncDisposable
         settings.NoResetOnClose = true;
         settings.ApplicationName = _uri.ApplicationName ?? "pgcluster write gap";
 
-        // Reading the type catalogue with every connection would be load of our own making.
+        // Reading pg_type for each connection would add load.
         _source = new NpgsqlSlimDataSourceBuilder(settings.ConnectionString)
             .EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
     }
@@ -60,10 +59,8 @@ internal sealed class WriteLoad : IAsyncDisposable
     /// <summary>The run's table, quoted, when it could not be dropped; null otherwise. Known once this is disposed.</summary>
     public string? LeftBehind { get; private set; }
 
-    /// <summary>
-    /// Makes the table, connects every writer, and returns when each has had a commit acknowledged: from then on gaps count.
-    /// </summary>
-    /// <exception cref="PgClusterException">The options cannot be used, or the route does not take a commit.</exception>
+    /// <summary>Creates the table, and returns when every writer has an acknowledged commit. The measurement begins then.</summary>
+    /// <exception cref="PgClusterException">The options are invalid, or a writer cannot commit.</exception>
     public static async Task<WriteLoad> StartAsync(WriteGapOptions options, TimeProvider time, CancellationToken cancellationToken)
     {
         var load = new WriteLoad(options, time);
@@ -87,8 +84,8 @@ internal sealed class WriteLoad : IAsyncDisposable
     }
 
     /// <summary>
-    /// Lets the commits in flight end, reads the table back and says what the writers saw. A writer whose commit does not end within the
-    /// drain timeout is cut off, which counts as an error.
+    /// Waits for the commits in flight, verifies the table, and returns the measurements. A commit that exceeds the drain timeout is
+    /// interrupted, and counts as an error.
     /// </summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.PostgresUnavailable"/>: the table could not be read back within the verify timeout.
@@ -104,7 +101,7 @@ internal sealed class WriteLoad : IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            // What is still in flight now ends as an error of its writer.
+            // Each commit that is still in flight counts as an error.
         }
         finally
         {
@@ -117,7 +114,7 @@ internal sealed class WriteLoad : IAsyncDisposable
         return _ledger.ToReport();
     }
 
-    /// <summary>Ends the writers and drops the table, within a budget of ten seconds.</summary>
+    /// <summary>Stops the writers and drops the table, with a timeout of ten seconds.</summary>
     public async ValueTask DisposeAsync()
     {
         if (_disposed)
@@ -163,7 +160,7 @@ internal sealed class WriteLoad : IAsyncDisposable
     {
         await using (var connection = await _source.OpenConnectionAsync(cancellationToken))
         {
-            // From here on the table may exist, whatever the answer; only a refusal says that it does not.
+            // From here on, the table may exist unless the server rejects the statement.
             _created = true;
             try
             {
@@ -181,7 +178,7 @@ internal sealed class WriteLoad : IAsyncDisposable
 
     private async Task WriteAsync(int writer)
     {
-        // Off the caller's thread: the first commits must not wait for each other.
+        // Leave the caller's thread, so that the first commits do not wait for each other.
         await Task.Yield();
         var failures = 0;
         while (!_stop.IsCancellationRequested)
@@ -220,13 +217,12 @@ internal sealed class WriteLoad : IAsyncDisposable
         }
     }
 
-    /// <summary>One attempt, at once after the first failure and later each time after a longer rest; null when it failed.</summary>
+    /// <summary>Tries once, and returns null on failure. The first attempt is immediate, and later ones have a growing delay.</summary>
     private async Task<WriteLoadConnection?> ReconnectAsync(int writer, int failures)
     {
         if (failures > 0)
         {
-            // Rests are bounded so that the end of a gap is seen within milliseconds by some writer, and uneven so that the writers do not
-            // come all at once.
+            // The limit lets some writer detect the end of a gap within milliseconds. The jitter spreads out the reconnections.
             var longest = TimeSpan.FromMilliseconds(Math.Max(100, _options.Writers));
             var rest = Math.Min(longest.TotalMilliseconds, FirstRetry.TotalMilliseconds * Math.Pow(2, Math.Min(failures, 16)));
             await _time.PauseAsync(TimeSpan.FromMilliseconds(rest * (0.5 + (Random.Shared.NextDouble() / 2))), _stop.Token);
@@ -342,7 +338,7 @@ internal sealed class WriteLoad : IAsyncDisposable
         }
         catch (Exception e) when (IsOfRoute(e))
         {
-            // It broke before; its error is counted.
+            // The connection had already failed, and that error was counted.
         }
     }
 

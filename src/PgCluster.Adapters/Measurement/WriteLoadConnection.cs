@@ -3,7 +3,7 @@ using NpgsqlTypes;
 
 namespace PgCluster.Adapters.Measurement;
 
-/// <summary>A writer's connection with its one statement, kept so that a commit makes no garbage worth mentioning.</summary>
+/// <summary>A writer's connection and its statement, which is reused to minimize allocations.</summary>
 internal sealed class WriteLoadConnection : IAsyncDisposable
 {
     private readonly NpgsqlConnection _connection;

@@ -2,7 +2,6 @@ using System.Globalization;
 
 namespace PgCluster.Adapters.Measurement;
 
-/// <summary>What options of a measurement are accepted.</summary>
 internal static class WriteLoadRules
 {
     public static void Check(WriteGapOptions options)

@@ -20,7 +20,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
     private int _recipients;
     private string _loginNote = "";
 
-    /// <param name="sent">Called when the server has all recipients, and the message follows.</param>
+    /// <param name="sent">Called after the recipients are sent, and before the message is.</param>
     public static async Task<Delivery> SendAsync(
         NotificationConfig receiver, string subject, string body, Action sent, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -150,7 +150,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
             throw new IOException($"the connection to {server} failed: {e.Message}", e);
         }
 
-        // The mail is delivered, whatever becomes of QUIT.
+        // The mail is delivered even if QUIT fails.
         await DisconnectAsync(quit: true, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return _refused.Count == 0
             ? Delivery.Done
@@ -169,7 +169,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
 
         if (!Capabilities.HasFlag(SmtpCapabilities.Authentication))
         {
-            // It may relay for this host without one.
+            // The server may relay for this host without a login.
             _loginNote = "; the server does not offer authentication";
             return;
         }

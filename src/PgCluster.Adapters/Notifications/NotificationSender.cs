@@ -35,7 +35,7 @@ internal sealed class NotificationSender(TimeProvider time) : INotificationSende
         Delivery Failed(string error) => new(isSent ? DeliveryStatus.Unknown : DeliveryStatus.Temporary, error);
     }
 
-    // What the program wrote is not quoted: it may hold the program's own secrets.
+    // Errors omit the program's output, which may contain secrets.
     private static async Task<Delivery> RunAsync(ConfigList<string> command, string input, Action sent, CancellationToken cancellationToken)
     {
         var exit = ProgramExit.Start(new(command[0], [.. command.Skip(1)]) { Input = input }, cancellationToken);

@@ -9,7 +9,7 @@ namespace PgCluster.Adapters.Notifications;
 /// <summary>Posts JSON to a URL. No error names any part of the URL, or quotes the answer, which may repeat it.</summary>
 internal static class WebhookSender
 {
-    /// <param name="sent">Called when the request is on its way, so that the receiver may act on it.</param>
+    /// <param name="sent">Called when the request is being sent. From then on, the receiver may act on it.</param>
     public static async Task<Delivery> PostAsync(
         NotificationConfig receiver, string body, Action sent, TimeProvider time, CancellationToken cancellationToken)
     {

@@ -5,7 +5,7 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Pacemaker;
 
-/// <summary>What a node's agent does with Pacemaker, over gRPC.</summary>
+/// <summary>The Pacemaker calls of a node's agent over gRPC.</summary>
 internal sealed class GrpcPacemakerAgent(CallInvoker invoker) : IPacemakerAgent
 {
     private readonly PacemakerAgent.PacemakerAgentClient _agent = new(invoker);

@@ -4,13 +4,13 @@ using OsProcess = System.Diagnostics.Process;
 
 namespace PgCluster.Adapters.Pacemaker;
 
-/// <content>What Pacemaker tells of by itself.</content>
+/// <content>Receives Pacemaker's notifications.</content>
 internal sealed partial class PacemakerTools
 {
-    // What the monitor gives its agent, among others: what became of an action.
+    // The variable in which crm_mon passes the result of an action to its external agent.
     private const string Told = "CRM_notify_desc=";
 
-    // What setpriv ends with when there is no such program.
+    // The exit code of setpriv for a missing program.
     private const int NotFound = 127;
 
     public async IAsyncEnumerable<string> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken)
@@ -33,15 +33,14 @@ internal sealed partial class PacemakerTools
     }
 
     /// <summary>
-    /// Runs the monitor and tells what it says. It is to die with this process, however that dies: it would read the end of its input for
-    /// ever. The kernel sends that signal when the thread ends that started it.
+    /// Runs crm_mon and forwards its notifications. A parent-death signal stops it with this process, because it would otherwise read EOF
+    /// in an endless loop. The kernel sends that signal when the thread that started crm_mon exits.
     /// </summary>
     private void Listen(TaskCompletionSource<OsProcess> started, ChannelWriter<string> told)
     {
         try
         {
-            // The monitor runs a program after everything that a resource does; env prints what it is told, and that comes out here,
-            // between what the monitor draws for a terminal that is none.
+            // crm_mon runs env after each resource action. The variables that env prints arrive mixed with crm_mon's screen output.
             var monitor = ProgramRunner.Start(new ProgramCommand(
                 "setpriv", ["--pdeathsig", "TERM", "--", Path.Combine(_directory, "crm_mon"), "--external-agent", "/usr/bin/env"])
             {
@@ -68,7 +67,7 @@ internal sealed partial class PacemakerTools
         }
         catch (Exception e) when (e is IOException or ObjectDisposedException or InvalidOperationException)
         {
-            // It was let go of.
+            // The watch was stopped.
         }
         finally
         {

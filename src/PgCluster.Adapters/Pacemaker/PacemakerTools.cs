@@ -4,26 +4,20 @@ using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Adapters.Pacemaker;
 
-/// <summary>
-/// Pacemaker through the tools that are installed beside it. What is asked goes to the tools as arguments, and no shell reads it. Whoever
-/// runs them has to be root or in Pacemaker's group, <c>haclient</c>.
-/// </summary>
+/// <summary>Runs Pacemaker's command-line tools, without a shell. Requires root or membership in the group <c>haclient</c>.</summary>
 internal sealed partial class PacemakerTools : IPacemaker
 {
-    /// <summary>Name of the lock file, as the resource agent ocf:heartbeat:pgsql has it.</summary>
+    /// <summary>The lock file of the resource agent ocf:heartbeat:pgsql.</summary>
     internal const string LockFile = "PGSQL.lock";
 
-    // What crm_resource ends with when it does not know an option: EX_USAGE of sysexits.h.
+    // The exit code of crm_resource for an unknown option (EX_USAGE).
     private const int Usage = 64;
 
     private readonly PacemakerConfig _options;
     private readonly TimeProvider _time;
     private readonly string _directory;
 
-    /// <summary>Makes it; nothing is asked yet.</summary>
-    /// <param name="options">The budgets.</param>
-    /// <param name="time">Their clock.</param>
-    /// <param name="directory">Where the tools are; empty to look for them as a shell does.</param>
+    /// <param name="directory">The directory of the tools; empty to search PATH.</param>
     public PacemakerTools(PacemakerConfig options, TimeProvider time, string directory = "") =>
         (_options, _time, _directory) = (options, time, directory);
 
@@ -38,7 +32,7 @@ internal sealed partial class PacemakerTools : IPacemaker
             throw new PgClusterException(Reason.InvalidArgument, $"'{nodeId}' is not a valid Corosync node id: expected a number");
         }
 
-        // Up to Corosync 3.0 it says nothing of a node that it does not know, and calls that a success.
+        // Up to Corosync 3.0, the tool prints nothing for an unknown node, and succeeds.
         return (await QueryAsync("corosync-cfgtool", ["-a", id], cancellationToken)).Trim()
             .Split([' ', '\n'], 2)[0] is { Length: > 0 } address
             ? address
@@ -62,7 +56,7 @@ internal sealed partial class PacemakerTools : IPacemaker
 
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string group, string node, CancellationToken cancellationToken)
     {
-        // On a copy: with this variable the tools work on a file in the place of the cluster.
+        // CIB_file makes the tools work on a copy of the CIB instead of the cluster.
         var copy = Path.GetTempFileName();
         try
         {
@@ -105,7 +99,7 @@ internal sealed partial class PacemakerTools : IPacemaker
         }
     }
 
-    /// <summary>Versions before 2.1 call the promoted role master, and later ones do not know that word any more.</summary>
+    /// <summary>Versions before 2.1 call the promoted role master. Later versions reject that name.</summary>
     private async Task MoveAsync(string[] what, Dictionary<string, string?> environment, CancellationToken cancellationToken)
     {
         var result = await RunAsync(
@@ -151,7 +145,7 @@ internal sealed partial class PacemakerTools : IPacemaker
                     + $"{(result.Error.Length > 0 ? result.Error : result.Output).Trim().ReplaceLineEndings("; ")}"));
 }
 
-/// <summary>The part of what <c>crm_simulate</c> prints that says what would be done.</summary>
+/// <summary>The planned actions in the output of <c>crm_simulate</c>.</summary>
 internal static class TransitionSummary
 {
     private const string Heading = "Transition Summary:";

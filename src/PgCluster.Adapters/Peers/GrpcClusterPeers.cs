@@ -15,7 +15,7 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;
 
-/// <summary>Reaches agents and keepers over gRPC; one peer an address, kept until it is disposed.</summary>
+/// <summary>Connects to agents and pooler controllers over gRPC. Keeps one peer for each address until disposed.</summary>
 internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : IClusterPeers, IAgentSubstitutes, IDisposable
 {
     private readonly GrpcTlsOptions? _tls = config.Tls.Enabled
@@ -42,7 +42,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     {
         var (peer, who) = (At(keeper), $"the controller of pooler {name}");
 
-        // What pgsql-cluster-manager's agent does not tell of its pooler is in the configuration.
+        // The configuration supplies the pooler details that pgsql-cluster-manager's agent does not report.
         var pgcm = peer.HasPgcm && config.Poolers.FirstOrDefault(p => p.Name == name) is { } known
             ? new PgcmPoolerAgent(config.Name, known, peer, new Failover.FailoverClient(peer.Pgcm(who, Reason.PoolerUnreachable)), time)
             : null;
@@ -95,7 +95,6 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
         }
     }
 
-    /// <summary>Closes every connection.</summary>
     public void Dispose()
     {
         foreach (var peer in _peers.Values.Where(p => p.IsValueCreated))

@@ -188,7 +188,7 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
             ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", name);
     }
 
-    /// <summary>Whoever answers must be who was asked: an order for one node must not reach the server of another.</summary>
+    /// <summary>Verifies the responding node's name, because a command for one node must not reach another node's server.</summary>
     private NodeReport Read(string json)
     {
         var report = NodeReport.FromJson(json)

@@ -3,9 +3,8 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;
 
-/// <summary>A pooler's keeper over gRPC; where that is pgsql-cluster-manager's agent, by its service.</summary>
-/// <param name="keeper">The way to its keeper.</param>
-/// <param name="pgcm">The same as pgsql-cluster-manager's agent has it; null for a pooler that no such agent can keep.</param>
+/// <summary>A pooler's controller over gRPC, which may be an agent of pgsql-cluster-manager.</summary>
+/// <param name="pgcm">The client for pgsql-cluster-manager's agent; null if no such agent can control the pooler.</param>
 internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperClient keeper, PgcmPoolerAgent? pgcm) : IPoolerAgent
 {
     public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) =>
@@ -55,12 +54,11 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
             ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "controller", pooler);
     }
 
-    /// <summary>Asks ours, and pgsql-cluster-manager's where it is that.</summary>
+    /// <summary>Calls PgCluster's controller, or pgsql-cluster-manager's agent if that runs instead.</summary>
     /// <param name="anew">
-    /// Whether ours is asked also where theirs was there the last time: the looks notice a successor, the orders between them lose no time.
+    /// True to try PgCluster's controller even if the other agent responded last time. Probes do so to detect a replacement. Commands skip
+    /// the attempt to save time.
     /// </param>
-    /// <param name="ours">The call to ours.</param>
-    /// <param name="theirs">The call to theirs.</param>
     private async Task<T> OrPgcmAsync<T>(bool anew, Func<Task<T>> ours, Func<PgcmPoolerAgent, Task<T>> theirs)
     {
         if (pgcm is null)
@@ -76,7 +74,7 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
             }
             catch (PgClusterException e) when (e.Reason == Reason.ForeignAgent)
             {
-                // Then by its own service.
+                // Fall back to pgsql-cluster-manager's service.
             }
         }
 

@@ -8,12 +8,12 @@ using PgCluster.Protos.Pgcm;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>
-/// An agent or a keeper of ours at its address, or what is in its place yet: pgsql-cluster-manager's agent, at an address of its own and in
-/// plain text. It is that where nobody listens for ours and the other one answers.
+/// A PgCluster agent or pooler controller, or the pgsql-cluster-manager agent that it has not replaced yet. That agent has a separate
+/// address without TLS. It is assumed when PgCluster's address refuses connections and the other address responds.
 /// </summary>
-/// <param name="address">host:port of ours.</param>
-/// <param name="pgcm">Where pgsql-cluster-manager's service is; null for nowhere.</param>
-/// <param name="options">How ours are connected to.</param>
+/// <param name="address">The host:port of PgCluster's services.</param>
+/// <param name="pgcm">The address of pgsql-cluster-manager's service; null for none.</param>
+/// <param name="options">The connection options for PgCluster's services.</param>
 internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions options, TimeProvider time) : IDisposable
 {
     private readonly TimeSpan _budget = options.ConnectTimeout;
@@ -21,26 +21,26 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
     private readonly GrpcChannel? _pgcm = pgcm is null ? null : GrpcConnection.Open(new Uri($"http://{pgcm}"), options with { Tls = null });
     private volatile bool _isPgcm;
 
-    /// <summary>Whether pgsql-cluster-manager's could be there.</summary>
+    /// <summary>True if the peer has an address for pgsql-cluster-manager's agent.</summary>
     public bool HasPgcm => _pgcm is not null;
 
-    /// <summary>Whether it was pgsql-cluster-manager's when ours was last asked for.</summary>
+    /// <summary>True if the last call to PgCluster's services found pgsql-cluster-manager's agent instead.</summary>
     public bool IsPgcm => _isPgcm;
 
-    /// <summary>The way to the services of ours.</summary>
-    /// <param name="who">Who is there, in words, for errors.</param>
-    /// <param name="unreachable">The reason when nobody answers.</param>
+    /// <summary>The invoker for PgCluster's services.</summary>
+    /// <param name="who">The peer's description in error messages.</param>
+    /// <param name="unreachable">The reason to report when the peer does not respond.</param>
     public CallInvoker Ours(string who, Reason unreachable) =>
         _ours.Intercept(new PeerFailures(who, _ours.Target, unreachable, WasAnsweredAsync));
 
-    /// <summary>The way to pgsql-cluster-manager's service.</summary>
+    /// <summary>The invoker for pgsql-cluster-manager's service.</summary>
     /// <inheritdoc cref="Ours"/>
     public CallInvoker Pgcm(string who, Reason unreachable)
     {
         var channel = _pgcm ?? throw new InvalidOperationException("the peer has no pgsql-cluster-manager address");
         return channel.Intercept(new PeerFailures(who, channel.Target, unreachable, (failure, _) =>
         {
-            // It may be ours when it is back.
+            // The peer may restart as a PgCluster agent.
             _isPgcm &= failure is null || !failure.IsUnreachable();
             return Task.CompletedTask;
         }));
@@ -52,16 +52,16 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
         _pgcm?.Dispose();
     }
 
-    /// <summary>Whether nobody listens there: not one who is slow, or has the wrong certificate.</summary>
+    /// <summary>True if no process listens on the port. False for a timeout or a certificate error.</summary>
     private static bool IsRefused(Exception failure) =>
         failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
         || (failure.InnerException is { } inner && IsRefused(inner));
 
-    /// <summary>Finds out whether pgsql-cluster-manager's is there instead.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.ForeignAgent"/>: it is.</exception>
+    /// <summary>Detects whether pgsql-cluster-manager's agent runs instead of PgCluster's.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.ForeignAgent"/> if it does.</exception>
     private async Task WasAnsweredAsync(RpcException? failure, CancellationToken cancellationToken)
     {
-        // Ours serves that address too while it lives, so that its answer alone says nothing.
+        // A PgCluster agent also serves that address, so a response there is not sufficient.
         _isPgcm = failure is not null && IsRefused(failure) && await PgcmAnswersAsync(cancellationToken);
         if (_isPgcm)
         {

@@ -4,11 +4,10 @@ using PgCluster.Adapters.Grpc;
 
 namespace PgCluster.Adapters.Peers;
 
-/// <summary>Gives every failed call to one peer the reason that the peer named, or the one that fits a peer that does not answer.</summary>
-/// <param name="who">Who it is, in words, for errors.</param>
-/// <param name="address">Where it is.</param>
-/// <param name="unreachable">The reason when it does not answer.</param>
-/// <param name="answered">Is told how each call went, null for well, and may have a better reason.</param>
+/// <summary>Converts each failed call to an error with the reason that the peer sent.</summary>
+/// <param name="who">The peer's description in error messages.</param>
+/// <param name="unreachable">The reason to report when the peer does not respond.</param>
+/// <param name="answered">Receives each call's error, or null on success. It may throw a more specific error.</param>
 internal sealed class PeerFailures(string who, string address, Reason unreachable, Func<RpcException?, CancellationToken, Task> answered)
     : Interceptor
 {

@@ -3,7 +3,7 @@ using Wire = PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;
 
-/// <summary>Turns records into messages of the wire and back.</summary>
+/// <summary>Converts between records and protobuf messages.</summary>
 internal static class PeerMessages
 {
     public static Wire.VouchRequest ToWire(PromiseRequest request) => new()
@@ -24,7 +24,6 @@ internal static class PeerMessages
         HasFailed = request.HasFailed,
     };
 
-    /// <summary>A promotion as it travels.</summary>
     public static Wire.PromoteResponse ToWire(Promotion promotion)
     {
         return new Wire.PromoteResponse
@@ -37,21 +36,17 @@ internal static class PeerMessages
         };
     }
 
-    /// <summary>A promotion as it arrives.</summary>
     public static Promotion FromWire(Wire.PromoteResponse promotion) =>
         new Promotion(promotion.Timeline, promotion.Address, promotion.Revision, promotion.PromotedMs, promotion.PublishedMs);
 
-    /// <summary>To the wire.</summary>
     public static Wire.Operation ToWire(OperationToken token) =>
         new() { Id = token.Id, LockKey = token.LockKey, LockRevision = token.LockRevision };
 
-    /// <summary>From the wire; an absent operation proves nothing and is refused.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>: the operation is missing.</exception>
     public static OperationToken FromWire(Wire.Operation? operation) => operation is { Id.Length: > 0, LockKey.Length: > 0 }
         ? new OperationToken(operation.Id, operation.LockKey, operation.LockRevision)
         : throw new PgClusterException(Reason.LockLost, "the request carries no operation id or no cluster lock");
 
-    /// <summary>To the wire.</summary>
     public static Wire.PauseLease ToWire(PauseLease lease) => new()
     {
         Id = lease.Id,
@@ -61,7 +56,6 @@ internal static class PeerMessages
         ExpiresUnixMs = lease.ExpiresAt.ToUnixTimeMilliseconds(),
     };
 
-    /// <summary>From the wire.</summary>
     public static PauseLease FromWire(Wire.PauseLease lease) => new()
     {
         Id = lease.Id,
@@ -71,7 +65,6 @@ internal static class PeerMessages
         ExpiresAt = DateTimeOffset.FromUnixTimeMilliseconds(lease.ExpiresUnixMs),
     };
 
-    /// <summary>To the wire.</summary>
     public static Wire.OpenTransaction ToWire(PauseBlocker blocker) => new()
     {
         Pid = blocker.Pid,
@@ -82,7 +75,6 @@ internal static class PeerMessages
         AgeSeconds = blocker.AgeSeconds,
     };
 
-    /// <summary>From the wire.</summary>
     public static PauseBlocker FromWire(string node, Wire.OpenTransaction transaction) => new()
     {
         Node = node,
@@ -94,14 +86,11 @@ internal static class PeerMessages
         AgeSeconds = transaction.AgeSeconds,
     };
 
-    /// <summary>To the wire.</summary>
     public static Wire.NodeAddress ToWire(UpstreamAddress address) =>
         new() { Name = address.Name, Host = address.Host, Port = address.Port };
 
-    /// <summary>From the wire.</summary>
     public static UpstreamAddress FromWire(Wire.NodeAddress address) => new(address.Name, address.Host, address.Port);
 
-    /// <summary>To the wire.</summary>
     public static Wire.ClientSession ToWire(ClientSession session) => new()
     {
         Pid = session.Pid,
@@ -112,7 +101,6 @@ internal static class PeerMessages
         AgeSeconds = session.AgeSeconds,
     };
 
-    /// <summary>From the wire.</summary>
     public static ClientSession FromWire(string node, Wire.ClientSession session) => new()
     {
         Node = node,
@@ -124,7 +112,6 @@ internal static class PeerMessages
         AgeSeconds = session.AgeSeconds,
     };
 
-    /// <summary>To the wire.</summary>
     public static Wire.InspectRejoinResponse ToWire(RejoinInspection found)
     {
         var answer = new Wire.InspectRejoinResponse { SituationJson = found.Situation.ToJson() };
@@ -136,14 +123,12 @@ internal static class PeerMessages
         return answer;
     }
 
-    /// <summary>From the wire.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.AgentUnreachable"/>: it is in a form this version does not read.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.AgentUnreachable"/>: this version cannot parse the response.</exception>
     public static RejoinInspection FromWire(string node, Wire.InspectRejoinResponse answer) => new(
         RejoinSituation.FromJson(answer.SituationJson)
             ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", node),
         answer.HasCopyBytes ? answer.CopyBytes : null);
 
-    /// <summary>To the wire.</summary>
     public static Wire.RejoinRequest ToWire(OperationToken operation, UpstreamAddress upstream, RejoinOrder order)
     {
         var request = new Wire.RejoinRequest
@@ -164,13 +149,11 @@ internal static class PeerMessages
         return request;
     }
 
-    /// <summary>From the wire.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a method that this version does not know.</exception>
     public static RejoinOrder FromWire(Wire.RejoinRequest request) => new(
         Known<RepairMethod>(request.Method), Known<RejoinMethod>(request.Planned),
         request.HasDiscardedBytes ? request.DiscardedBytes : null, request.KeepCopy);
 
-    /// <summary>From the wire.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a method that this version does not know.</exception>
     public static RejoinOutcome FromWire(Wire.RejoinResponse answer) => new(
         Known<RejoinMethod>(answer.Method), answer.KeptDirectory.Length > 0 ? answer.KeptDirectory : null);

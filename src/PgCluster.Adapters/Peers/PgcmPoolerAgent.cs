@@ -4,16 +4,16 @@ using PgCluster.Protos.Pgcm;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>
-/// A pooler that pgsql-cluster-manager's agent keeps: it is paused and resumed, in whole seconds. That agent does not say how its pooler
-/// is, nor where it leads; a pause of its has no name, so that whoever resumes ends it.
+/// Pauses and resumes a pooler through pgsql-cluster-manager's agent, with times in whole seconds. That agent reports neither the pooler's
+/// state nor its target. Its pauses have no id, so any caller can resume the pooler.
 /// </summary>
 internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer peer, Failover.FailoverClient agent, TimeProvider time)
 {
-    // Its proxy follows the key and reloads PgBouncer, and tells nobody when it has: clients that are let through before it would meet a
-    // server that is a primary no more.
+    // Its proxy reloads PgBouncer when the etcd key changes, without confirmation. Clients that are resumed before the reload would reach
+    // the former primary.
     private static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Whether that agent was there when ours was last asked for.</summary>
+    /// <summary>True if the last call to PgCluster's services found pgsql-cluster-manager's agent instead.</summary>
     public bool IsThere => peer.IsPgcm;
 
     public PoolerInfo Describe() => new()
@@ -61,16 +61,13 @@ internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer 
         return true;
     }
 
-    /// <summary>Gives its proxy the time that a reload takes; false, because nobody says whether it was enough.</summary>
+    /// <summary>Allows the proxy time for a reload. Returns false, because the reload cannot be confirmed.</summary>
     public async Task<bool> ConfirmTargetAsync(CancellationToken cancellationToken)
     {
         await Task.Delay(HeadStart, time, cancellationToken);
         return false;
     }
 
-    /// <summary>
-    /// A time as that service takes it: whole seconds, never less than was asked for, and never 0, which means at once for a timeout and
-    /// never for an expiry.
-    /// </summary>
+    /// <summary>Rounds up to whole seconds, at least 1. The service reads 0 as an immediate timeout, or as no expiry.</summary>
     internal static int Seconds(TimeSpan time) => (int)Math.Clamp(Math.Ceiling(time.TotalSeconds), 1, int.MaxValue);
 }

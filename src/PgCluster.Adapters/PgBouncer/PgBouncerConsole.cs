@@ -26,7 +26,6 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
     /// <param name="address">The host or socket directory of PgBouncer, and its port.</param>
     /// <param name="user">A user listed in admin_users.</param>
     /// <param name="password">Returns the password, which may be empty, for each login. It never appears in a message.</param>
-    /// <param name="timeProvider">The clock for waits and timeouts.</param>
     public PgBouncerConsole(PgBouncerAddress address, string user, Func<string> password, TimeProvider timeProvider)
     {
         ArgumentException.ThrowIfNullOrEmpty(user);

@@ -19,7 +19,6 @@ namespace PgCluster.Adapters.PgBouncer;
 /// <param name="address">The address of the admin console.</param>
 /// <param name="user">A user listed in admin_users.</param>
 /// <param name="password">Returns the password, which may be empty, for each login.</param>
-/// <param name="time">The clock for waits and timeouts.</param>
 internal sealed partial class PgBouncerRestart(
     string cluster, string pooler, PgBouncerAddress address, string user, Func<string> password, TimeProvider time)
 {

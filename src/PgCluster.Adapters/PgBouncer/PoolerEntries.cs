@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.PgBouncer;
 /// </summary>
 internal sealed class PoolerEntries
 {
-    /// <summary>Stand for the primary and for the standby, in a template that is rendered for inspection.</summary>
+    /// <summary>Placeholders for the primary and the standby, in a template that is rendered for inspection.</summary>
     public static readonly PoolerTarget Markers = new(new("primary.invalid", 1)) { Reader = new("standby.invalid", 2) };
 
     private const string Wildcard = "*";

@@ -26,7 +26,6 @@ internal sealed class PoolerTemplate : IPoolerConfig
     private (string Template, IReadOnlyCollection<PrimaryAddress> Primaries, PoolerSetup? Running)? _lastValid;
 
     /// <summary>Creates the renderer without reading any file.</summary>
-    /// <param name="templateFile">Path of the template.</param>
     /// <param name="configFile">Path of the file to write, which must be the file that PgBouncer was started with.</param>
     /// <param name="database">The default for <c>{{.Database}}</c>; null when the template must not use the variable.</param>
     public PoolerTemplate(string templateFile, string configFile, string? database)

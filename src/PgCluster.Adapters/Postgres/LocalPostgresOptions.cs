@@ -1,18 +1,16 @@
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Where the PostgreSQL of this machine is and how it is talked to.</summary>
+/// <summary>The paths and connection settings of the local PostgreSQL server.</summary>
 internal sealed record LocalPostgresOptions
 {
     /// <summary>The node's name: its application_name as a standby, and so its name in synchronous_standby_names.</summary>
     public required string NodeName { get; init; }
 
-    /// <summary>Host this process reaches it at: an address, or the directory of its Unix socket.</summary>
+    /// <summary>The address to connect to, or the directory of the Unix socket.</summary>
     public string Host { get; init; } = "127.0.0.1";
 
-    /// <summary>TCP port it listens on.</summary>
     public int Port { get; init; } = 5432;
 
-    /// <summary>Its data directory.</summary>
     public required string DataDirectory { get; init; }
 
     /// <summary>Directory of the postgres program; found by the data directory's version when empty.</summary>
@@ -24,9 +22,7 @@ internal sealed record LocalPostgresOptions
     /// <summary>Replaces the home directory of the server's user for <see cref="OutsideFiles"/>; empty for the real one.</summary>
     public string HomeDirectory { get; init; } = "";
 
-    /// <summary>
-    /// What the server writes to standard error is appended here; beside the data directory, with .log added, when empty.
-    /// </summary>
+    /// <summary>The file to which the server's standard error is appended; empty for the default, usually DATADIR.log.</summary>
     public string LogFile { get; init; } = "";
 
     /// <summary>The systemd unit that runs the agent; null outside of one.</summary>
@@ -35,7 +31,6 @@ internal sealed record LocalPostgresOptions
     /// <summary>A superuser.</summary>
     public string User { get; init; } = "postgres";
 
-    /// <summary>Database to connect to.</summary>
     public string Database { get; init; } = "postgres";
 
     /// <summary>The superuser's password; null for none.</summary>
@@ -47,24 +42,24 @@ internal sealed record LocalPostgresOptions
     /// <summary>Password file (libpq's passfile) for that user; none when empty.</summary>
     public string PassFile { get; init; } = "";
 
-    /// <summary>True for a server on another host. It has to give <see cref="Proof"/> too.</summary>
+    /// <summary>True for a server on another host, to which <see cref="Proof"/> also applies.</summary>
     public bool IsRemote { get; init; }
 
-    /// <summary>What the other nodes' servers have to prove.</summary>
+    /// <summary>How the other nodes' servers must authenticate themselves.</summary>
     public ServerProof Proof { get; init; } = new();
 
-    /// <summary>How long a connection or a single look at the server may take.</summary>
+    /// <summary>The timeout of a connection attempt or a single probe.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// True where somebody else writes from whom the server streams, as Pacemaker's resource agent does in a file of its own: what stands
-    /// in postgresql.auto.conf would go before it, and is taken out.
+    /// True when another program configures the upstream, as Pacemaker's resource agent does in its own file. The setting is then removed
+    /// from postgresql.auto.conf, where it would take precedence.
     /// </summary>
     public bool UpstreamElsewhere { get; init; }
 
     /// <summary>
-    /// How long a start waits for a dead predecessor to be reaped, or its last backends to end; and a promotion for sessions that were told
-    /// to end.
+    /// How long a start waits for a dead postmaster to be reaped or its backends to exit, and how long a promotion waits for terminated
+    /// sessions.
     /// </summary>
     public TimeSpan LeftoverTimeout { get; init; } = TimeSpan.FromSeconds(5);
 

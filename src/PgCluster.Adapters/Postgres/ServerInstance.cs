@@ -6,7 +6,7 @@ using PgCluster.Adapters.Settings;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What every part of <see cref="LocalPostgresServer"/> needs: the server's files and programs, the account that owns them, and the
+/// The shared state of the parts of <see cref="LocalPostgresServer"/>: the server's files and programs, the account that owns them, and the
 /// gate that serializes changes to them.
 /// </summary>
 internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider time, ILogger logger) : IDisposable
@@ -33,9 +33,7 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal ILogger Logger => logger;
 
-    /// <summary>
-    /// Who the server runs as. A data directory that is still to be made belongs to the owner of the directory around it.
-    /// </summary>
+    /// <summary>The server's user. If the data directory does not exist yet, this is the owner of its parent.</summary>
     internal OsAccount? Owner => _owner ??= Directory.Exists(Options.DataDirectory) ? OsAccount.ToActAs(Options.DataDirectory)
         : Path.GetDirectoryName(Path.GetFullPath(Path.TrimEndingDirectorySeparator(Options.DataDirectory))) is { } parent
             && Directory.Exists(parent)

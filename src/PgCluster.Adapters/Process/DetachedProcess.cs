@@ -4,21 +4,19 @@ using OsProcess = System.Diagnostics.Process;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>
-/// Starts programs that outlive this process: in a session of their own, so that neither Ctrl+C nor the end of a terminal reaches them,
-/// with nothing open but a log file. While this process lives it is their parent and reaps them.
+/// Starts programs that outlive this process. Each has its own session, so neither Ctrl+C nor a terminal hangup reaches it, and has only a
+/// log file open. This process remains their parent and reaps them while it runs.
 /// </summary>
 internal static class DetachedProcess
 {
-    // The words come in as positional parameters: the shell only opens the log and becomes the program. setsid does not fork, because a
-    // child of this process does not lead a process group, so the process id stays the same all the way. A new log is its owner's alone:
-    // servers write failed statements there, data and passwords with them.
+    // The shell gets the command as positional parameters, opens the log, and execs the program. The pid stays the same, because setsid
+    // forks only in a process group leader. A new log is private, because servers log failed statements with their data and passwords.
     private const string Script =
         "log=$1; shift; [ -e \"$log\" ] || (umask 077; : >>\"$log\") 2>/dev/null; exec setsid -- \"$@\" </dev/null >>\"$log\" 2>&1";
 
-    /// <summary>Starts a program; returns when the shell has become it.</summary>
-    /// <param name="command">What to start.</param>
-    /// <param name="logFile">Where its output is appended to; made when missing, by the user it runs as.</param>
-    /// <param name="cancellationToken">Ends the wait, not the program.</param>
+    /// <summary>Starts a program, and returns when the shell has executed it.</summary>
+    /// <param name="logFile">The file to which output is appended. The program's user creates it if it is missing.</param>
+    /// <param name="cancellationToken">Cancels the wait, but does not stop the program.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.MissingProgram"/> when it cannot be started or the log not be written.
     /// </exception>
@@ -34,7 +32,7 @@ internal static class DetachedProcess
         process.StandardInput.Close();
         process.StandardOutput.Close();
 
-        // Ends when the shell has replaced its standard error, or has failed to and says why.
+        // Completes when the shell has redirected its standard error, or has reported why it could not.
         var complaint = await process.StandardError.ReadToEndAsync(CancellationToken.None);
         process.StandardError.Close();
         if (complaint.Length == 0)

@@ -2,12 +2,11 @@ using System.Text;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>Writes files so that a reader, or a power cut, finds the old content or the new one and nothing between.</summary>
+/// <summary>Writes files atomically. A reader finds either the old or the new content, even after a power failure.</summary>
 internal static class DurableFile
 {
-    /// <summary>Replaces a file, or makes it, through a temporary one beside it; on disk when this returns.</summary>
-    /// <param name="content">Its content, written as UTF-8 without a mark.</param>
-    /// <param name="mode">Its permissions.</param>
+    /// <summary>Creates or replaces a file through a temporary file beside it, and flushes it to disk.</summary>
+    /// <param name="content">Written as UTF-8 without a byte order mark.</param>
     /// <param name="owner">Its owner; null for this process's own user.</param>
     public static void Write(string path, string content, UnixFileMode mode, OsAccount? owner = null) =>
         Write(path, Encoding.UTF8.GetBytes(content), mode, owner);
@@ -19,21 +18,20 @@ internal static class DurableFile
         SyncParent(path);
     }
 
-    /// <summary>The same for readers; a power cut may still bring the old one back until <see cref="Sync"/> returns.</summary>
-    /// <param name="content">Its content, written as UTF-8 without a mark.</param>
-    /// <param name="mode">Its permissions.</param>
+    /// <summary>Replaces a file atomically. A power failure may restore the old content until <see cref="Sync"/> returns.</summary>
+    /// <param name="content">Written as UTF-8 without a byte order mark.</param>
     /// <param name="owner">Its owner; null for this process's own user.</param>
-    /// <param name="flush">The content is on disk when this returns, though perhaps not the file's name.</param>
+    /// <param name="flush">True to flush the content, but not the directory entry.</param>
     internal static void Replace(string path, string content, UnixFileMode mode, OsAccount? owner, bool flush)
     {
         WriteBeside(path, Encoding.UTF8.GetBytes(content), mode, owner, flush, temporary => File.Move(temporary, path, overwrite: true));
     }
 
     /// <summary>
-    /// The same for a file that others write too: says what it has replaced, so that nothing is lost which came after the caller's last
-    /// look. On a file system that cannot let two files change places it is what stood there a moment before.
+    /// Replaces a file that other processes also write, so that the caller can detect a concurrent change. If the file system cannot
+    /// exchange two files atomically, the old content is read just before the replacement.
     /// </summary>
-    /// <returns>What the file held until now; empty where there was none.</returns>
+    /// <returns>The replaced content; empty if the file did not exist.</returns>
     internal static string Exchange(string path, string content, UnixFileMode mode, OsAccount? owner, bool flush)
     {
         var replaced = "";
@@ -54,8 +52,8 @@ internal static class DurableFile
 
     /// <summary>A file's text; empty where there is none.</summary>
     /// <param name="owner">
-    /// Who writes in its directory: what that user may not read is not read for them, wherever a link leads. Null for this process's own
-    /// user.
+    /// The user who can write to the directory, and with whose privileges the file is read, because it may be a symbolic link. Null for
+    /// this process's own user.
     /// </param>
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>.</exception>
     internal static string ReadOrEmpty(string path, OsAccount? owner = null)
@@ -81,7 +79,7 @@ internal static class DurableFile
         return reader.ReadToEnd();
     }
 
-    /// <summary>Returns when a file's content and name are on disk.</summary>
+    /// <summary>Flushes a file's content and directory entry.</summary>
     internal static void Sync(string path)
     {
         using (var stream = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete))
@@ -92,7 +90,7 @@ internal static class DurableFile
         SyncParent(path);
     }
 
-    /// <summary>Deletes a file for good. True when it was there.</summary>
+    /// <summary>Deletes a file durably. Returns true if it existed.</summary>
     public static bool Delete(string path)
     {
         if (!File.Exists(path))
@@ -111,7 +109,7 @@ internal static class DurableFile
         var temporary = path + ".pgcluster-new";
         try
         {
-            // New, so that a link somebody put there is not followed: the directory may belong to another user.
+            // Create a new file, so that no symbolic link is followed. The directory may belong to another user.
             File.Delete(temporary);
             using (var stream = NewFile.Create(temporary, mode))
             {
@@ -129,7 +127,7 @@ internal static class DurableFile
         }
     }
 
-    /// <summary>Returns when a file's name is on disk.</summary>
+    /// <summary>Flushes a file's directory entry.</summary>
     internal static void SyncParent(string path)
     {
         if (OperatingSystem.IsLinux())

@@ -3,12 +3,12 @@ using System.Runtime.InteropServices;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>
-/// Lets this thread of root's use files with another user's rights until it is disposed: wherever that user's links lead, the kernel allows
-/// what it would allow that user. A ref struct, so that no await can take the work to another thread.
+/// Gives a root thread the file privileges of another user until disposed, so that the user's symbolic links grant no further access. It is
+/// a ref struct, so that no await can move the work to another thread.
 /// </summary>
 internal readonly ref partial struct FileSystemIdentity
 {
-    // Changes nothing, and is answered with the id in force.
+    // An invalid id, with which the call only returns the current one.
     private const uint Ask = uint.MaxValue;
 
     private readonly uint[]? _groups;
@@ -28,13 +28,12 @@ internal readonly ref partial struct FileSystemIdentity
         }
     }
 
-    /// <summary>Those of a user; nothing changes for null, or for a thread that is not root's.</summary>
+    /// <summary>Switches to a user. Does nothing for null, or on a thread that is not root.</summary>
     internal static FileSystemIdentity Of(OsAccount? user) =>
         user is not null && OsAccount.IsRoot && SetUser(Ask) == 0 ? new FileSystemIdentity(user) : default;
 
     /// <summary>
-    /// The same for work at a path, unless every directory above it is root's: nobody has put a link there, and the user may not write
-    /// there.
+    /// Switches to a user, unless root owns every directory above the path. The user can then neither have placed a link nor write there.
     /// </summary>
     internal static FileSystemIdentity At(string path, OsAccount? user) =>
         Of(user is not null && OsAccount.IsRoot && !IsAllRoots(Path.GetDirectoryName(Path.GetFullPath(path))) ? user : null);

@@ -2,15 +2,14 @@ using System.Globalization;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>A signal that this process was started to ignore, as <c>nohup</c> has it.</summary>
+/// <summary>A signal that this process inherited as ignored, as under <c>nohup</c>.</summary>
 internal static class IgnoredSignal
 {
     private const string Prefix = "SigIgn:";
     private const nint Default = 0;
 
     /// <summary>
-    /// Lets it be heard. .NET never calls a handler for a signal that was ignored when the first one was registered: this comes before
-    /// that.
+    /// Stops ignoring a signal. Call it before registering any handler, because .NET never handles a signal that was ignored at that time.
     /// </summary>
     public static void Hear(UnixSignal signal)
     {

@@ -11,9 +11,7 @@ internal static class LogTail
     /// <summary>Length of a file in bytes; 0 when it is missing.</summary>
     public static long Length(string path) => File.Exists(path) ? new FileInfo(path).Length : 0;
 
-    /// <summary>The last lines written after <paramref name="offset"/>; a few words instead when there are none.</summary>
-    /// <param name="path">The log file.</param>
-    /// <param name="offset">Bytes to leave out from its beginning.</param>
+    /// <summary>The last lines after the byte <paramref name="offset"/>; a short note when there are none.</summary>
     public static string Read(string path, long offset = 0, int maxLines = MaxLines)
     {
         try

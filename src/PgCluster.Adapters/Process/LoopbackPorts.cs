@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>
-/// Hands out free TCP ports of 127.0.0.1, none of them twice: neither by this process nor by another one that uses this class at the same
-/// time. A port is kept from others until this is disposed, so dispose it when whoever uses the ports listens.
+/// Reserves free TCP ports of 127.0.0.1, exclusively among all processes that use this class. Disposal ends the reservations, so dispose it
+/// only once the ports are bound.
 /// </summary>
 internal sealed class LoopbackPorts : IDisposable
 {
@@ -14,12 +14,11 @@ internal sealed class LoopbackPorts : IDisposable
 
     private readonly List<Socket> _reservations = [];
 
-    /// <summary>Takes a free port.</summary>
-    /// <param name="avoid">Ports that are spoken for although nobody may listen there just now.</param>
+    /// <param name="avoid">Ports that are assigned, even if no process listens on them.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/> when none is free.</exception>
     public int Take(IReadOnlySet<int>? avoid = null)
     {
-        // Below the range the kernel takes for outgoing connections: a port of that range may be gone again before anybody listens.
+        // Stay below the ephemeral range, in which an outgoing connection could take the port before it is bound.
         var end = FirstEphemeralPort() is var ephemeral && ephemeral > First + 1000 ? ephemeral : 32_000;
         var count = end - First;
         var start = Random.Shared.Next(count);
@@ -49,7 +48,7 @@ internal sealed class LoopbackPorts : IDisposable
 
     private bool TryReserve(int port)
     {
-        // An abstract socket is a name that only one process of this machine can hold, and that goes with the process.
+        // Only one process can bind the name of an abstract socket, and its exit releases the name.
         var reservation = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         try
         {

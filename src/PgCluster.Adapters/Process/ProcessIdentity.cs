@@ -3,27 +3,24 @@ using System.Runtime.InteropServices;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>
-/// A process, told apart from any later one with the same number by the moment it started. Signals go to that very process or to nobody.
-/// </summary>
-/// <param name="Pid">Process id.</param>
+/// <summary>A process, identified by its pid and start time. Signals never reach a later process that reuses the pid.</summary>
 /// <param name="StartTicks">When it started, in clock ticks since boot (/proc/PID/stat, field 22).</param>
 internal readonly record struct ProcessIdentity(int Pid, long StartTicks)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>Looks a process up; null when no process has that number or only its zombie is left.</summary>
+    /// <summary>Null when no process has that pid, or it is a zombie.</summary>
     public static ProcessIdentity? Find(int pid) =>
         ProcessStat.Read(pid) is { IsZombie: false } stat ? new ProcessIdentity(pid, stat.StartTicks) : null;
 
-    /// <summary>True while it runs; a zombie does not.</summary>
+    /// <summary>False for a zombie.</summary>
     public bool IsRunning => ProcessStat.Read(Pid) is { IsZombie: false } stat && stat.StartTicks == StartTicks;
 
-    /// <summary>Sends a signal. False when the process is gone, or its number belongs to another one now.</summary>
+    /// <summary>Sends a signal. False when the process has exited, or its pid was reused.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/> when it belongs to another user.</exception>
     public bool Signal(UnixSignal signal)
     {
-        // The descriptor is taken before the look at the start time, so that the number cannot change hands in between.
+        // Open the descriptor before checking the start time, so that the pid cannot be reused in between.
         var descriptor = Posix.OpenPidfd(Pid);
         var openError = Marshal.GetLastPInvokeError();
         try
@@ -54,15 +51,13 @@ internal readonly record struct ProcessIdentity(int Pid, long StartTicks)
         }
     }
 
-    /// <summary>
-    /// Completes when the process has ended, its zombie included; within a millisecond where the kernel has pidfd_open (5.3).
-    /// </summary>
+    /// <summary>Completes when the process exits, even if it is not reaped; within a millisecond with pidfd_open (Linux 5.3).</summary>
     public async Task WaitForExitAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var descriptor = Posix.OpenPidfd(Pid);
         if (descriptor >= 0)
         {
-            // A thread of its own: the wait lasts as long as the process, and the pool's threads are few.
+            // A dedicated thread, because the wait lasts as long as the process and must not block the thread pool.
             var self = this;
             await Task.Factory.StartNew(
                 () => self.BlockUntilExit(descriptor, cancellationToken),

@@ -2,12 +2,10 @@ using System.Globalization;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>
-/// Whether a process sleeps, and since when: two looks with the same count and both asleep are of one and the same sleep.
-/// </summary>
-/// <param name="IsAsleep">True when it waits for something that a signal would end.</param>
-/// <param name="PendingSignals">Signals that were sent and not yet taken, bit 0 for signal 1.</param>
-/// <param name="Switches">How often it gave the processor away.</param>
+/// <summary>The sleep state of a process. If two samples are asleep with the same switch count, it did not wake in between.</summary>
+/// <param name="IsAsleep">True in an interruptible sleep.</param>
+/// <param name="PendingSignals">A mask of the undelivered signals, with bit 0 for signal 1.</param>
+/// <param name="Switches">The number of context switches.</param>
 internal sealed record ProcessSleep(bool IsAsleep, ulong PendingSignals, long Switches)
 {
     /// <summary>Reads /proc/PID/status; null when there is no such process.</summary>
@@ -47,6 +45,5 @@ internal sealed record ProcessSleep(bool IsAsleep, ulong PendingSignals, long Sw
         return new ProcessSleep(asleep, pending, switches);
     }
 
-    /// <summary>True while a signal waits to be taken.</summary>
     internal bool IsPending(UnixSignal signal) => (PendingSignals & (1UL << ((int)signal - 1))) != 0;
 }

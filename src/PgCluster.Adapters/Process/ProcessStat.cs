@@ -3,19 +3,17 @@ using System.Text;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>What /proc/PID/stat says of a process.</summary>
+/// <summary>The fields of /proc/PID/stat.</summary>
 /// <param name="Command">Name of its program, at most 15 characters.</param>
 /// <param name="State">One letter, Z for a zombie.</param>
-/// <param name="ParentPid">Its parent.</param>
-/// <param name="SessionId">Its session.</param>
-/// <param name="Niceness">From -20, which runs ahead of all others, to 19.</param>
+/// <param name="Niceness">From -20, the highest priority, to 19.</param>
 /// <param name="StartTicks">When it started, in clock ticks since boot.</param>
 internal sealed record ProcessStat(string Command, char State, int ParentPid, int SessionId, int Niceness, long StartTicks)
 {
-    /// <summary>True when it has ended and its parent has not taken notice.</summary>
+    /// <summary>True when the process has exited and has not been reaped.</summary>
     public bool IsZombie => State is 'Z' or 'X';
 
-    /// <summary>Reads it; null when there is no such process.</summary>
+    /// <summary>Null when there is no such process.</summary>
     public static ProcessStat? Read(int pid)
     {
         try
@@ -31,7 +29,7 @@ internal sealed record ProcessStat(string Command, char State, int ParentPid, in
         }
     }
 
-    /// <summary>Directory it works in; null when it is gone, or belongs to somebody else.</summary>
+    /// <summary>Null when the process has exited, or belongs to another user.</summary>
     public static string? ReadWorkingDirectory(int pid)
     {
         try
@@ -58,7 +56,6 @@ internal sealed record ProcessStat(string Command, char State, int ParentPid, in
         }
     }
 
-    /// <summary>Ids of every process there is now.</summary>
     public static IEnumerable<int> AllPids()
     {
         foreach (var path in Directory.EnumerateDirectories("/proc"))
@@ -72,7 +69,7 @@ internal sealed record ProcessStat(string Command, char State, int ParentPid, in
 
     internal static ProcessStat? Parse(string text)
     {
-        // The name may hold blanks and brackets: only the last bracket ends it.
+        // The name may contain spaces and parentheses, so it extends to the last parenthesis.
         var open = text.IndexOf('(', StringComparison.Ordinal);
         var close = text.LastIndexOf(')');
         if (open < 0 || close < open)

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>The children of a process, and what /proc says about their work. A process that has ended has none of it.</summary>
+/// <summary>Reads the children and the activity of a process from /proc. The results are empty after its exit.</summary>
 internal static class ProcessTree
 {
     // USER_HZ, which is 100 on every architecture that .NET supports.

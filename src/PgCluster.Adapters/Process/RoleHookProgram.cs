@@ -14,9 +14,7 @@ internal sealed class RoleHookProgram : IRoleHook
         _time = time;
     }
 
-    /// <summary>The hook of a cluster; null when it has none.</summary>
-    /// <param name="roles">What its configuration says.</param>
-    /// <param name="time">The clock of the hook's timeout.</param>
+    /// <summary>Null when no hook is configured.</summary>
     public static RoleHookProgram? Of(RolesConfig roles, TimeProvider time) =>
         roles.Hook.Count == 0 ? null : new RoleHookProgram(roles, time);
 

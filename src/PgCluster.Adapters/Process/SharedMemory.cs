@@ -5,15 +5,10 @@ namespace PgCluster.Adapters.Process;
 /// <summary>System V shared memory segments.</summary>
 internal static class SharedMemory
 {
-    /// <summary>
-    /// Removes a segment when it still is the one that <paramref name="creatorPid"/> made and nobody is attached to it any more. True when
-    /// it was removed.
-    /// </summary>
-    /// <param name="id">Its identifier.</param>
-    /// <param name="creatorPid">The process that made it.</param>
+    /// <summary>Removes a segment if <paramref name="creatorPid"/> created it and no process is attached. True if it was removed.</summary>
     public static bool RemoveAbandoned(int id, int creatorPid) => Find(id, creatorPid) is { Attached: 0 } && Posix.RemoveSharedMemory(id);
 
-    /// <summary>The key of a segment that this process has created; null if there is none, or no process is attached to it.</summary>
+    /// <summary>The key of a segment that the given process created; null if there is none, or no process is attached to it.</summary>
     public static uint? KeyInUse(int id, int creatorPid) => Find(id, creatorPid) is { Attached: > 0 } segment ? segment.Key : null;
 
     private static Segment? Find(int id, int creatorPid)

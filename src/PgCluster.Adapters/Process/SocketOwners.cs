@@ -3,10 +3,7 @@ using System.Net;
 
 namespace PgCluster.Adapters.Process;
 
-/// <summary>
-/// Which process has a socket open. Who made it (SO_PEERCRED) is no answer: a socket that was handed over keeps the name of its first
-/// owner.
-/// </summary>
+/// <summary>Finds the process that has a socket open. SO_PEERCRED names the creator, even after the socket was transferred.</summary>
 internal static class SocketOwners
 {
     private const string ListeningUnix = "01";
@@ -19,8 +16,7 @@ internal static class SocketOwners
     {
         foreach (var line in lines)
         {
-            // Num, RefCount, Protocol, Flags, Type, St, Inode, and the path, which may have blanks in it. A socket that listens has the
-            // flag 00010000.
+            // Num, RefCount, Protocol, Flags, Type, St, Inode, and the path, which may contain spaces. The flag 00010000 means listening.
             var fields = line.Split(' ', 8, StringSplitOptions.RemoveEmptyEntries);
             if (fields.Length == 8 && fields[3] == "00010000" && fields[5] == ListeningUnix && fields[7] == path)
             {
@@ -60,7 +56,7 @@ internal static class SocketOwners
         return addresses[false].Any() && addresses[true].All(addresses[false].Contains);
     }
 
-    /// <summary>A process that has the socket of this inode open, as far as this one may look; 0 for none.</summary>
+    /// <summary>A process that has this socket open, among those that the caller may inspect; 0 for none.</summary>
     internal static int Find(string inode) => ProcessStat.AllPids().FirstOrDefault(pid => Has(pid, inode));
 
     /// <summary>Whether a process has the socket of this inode open.</summary>
@@ -98,7 +94,7 @@ internal static class SocketOwners
     private static IPAddress Plain(IPAddress address) =>
         address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : new IPAddress(address.GetAddressBytes());
 
-    /// <summary>"0100007F:1AE1": words in the machine's order, a port in hexadecimal; null for a heading.</summary>
+    /// <summary>Parses "0100007F:1AE1", a hexadecimal address in host byte order and a port; null for a heading.</summary>
     private static IPEndPoint? Parse(string field)
     {
         var colon = field.IndexOf(':', StringComparison.Ordinal);

@@ -2,16 +2,15 @@ using System.Collections;
 
 namespace PgCluster.Adapters.Toml;
 
-/// <summary>Reads a cluster's configuration: the file, the environment and flags in one call.</summary>
+/// <summary>Reads and validates a cluster's configuration from the file, the environment and flags.</summary>
 internal static class ConfigLoader
 {
-    /// <summary>Reads, binds and checks.</summary>
     /// <param name="path">The TOML file; null or empty for none.</param>
     /// <param name="environment">Environment variables; null for those of this process.</param>
     /// <param name="flags">Flags by the path of their option, for example failover.pause_timeout; null for none.</param>
-    /// <returns>The configuration as it is in effect, with where each value came from.</returns>
+    /// <returns>The effective configuration, with the source of each value.</returns>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidConfiguration"/>: the file cannot be read, or something in it, in a variable or in a flag cannot be used.
+    /// <see cref="Reason.InvalidConfiguration"/>: the file is unreadable, or the file, a variable or a flag is invalid.
     /// </exception>
     public static LoadedConfig Load(
         string? path,

@@ -16,9 +16,7 @@ namespace PgCluster.Adapters.Toml;
 /// </summary>
 internal static partial class TomlReader
 {
-    /// <summary>
-    /// Tables and arrays may lie this deep in each other, and a key may have this many parts: a hostile file must not exhaust the stack.
-    /// </summary>
+    /// <summary>Limits the nesting of tables and arrays, and the parts of a key, so that a file cannot overflow the stack.</summary>
     public const int MaximumDepth = 32;
 
     const char ByteOrderMark = '\uFEFF';
@@ -26,17 +24,15 @@ internal static partial class TomlReader
     // A value without quotes ends before one of these.
     static readonly SearchValues<char> Delimiters = SearchValues.Create(" \t\n=,#\"'[]{}");
 
-    /// <summary>Control characters, and what a conversion leaves of a character that it does not know.</summary>
+    /// <summary>Control characters, and the Unicode replacement character.</summary>
     [GeneratedRegex(@"[\x00-\x08\x0B-\x1F\x7F\uFFFD]")]
     private static partial Regex Forbidden { get; }
 
     [GeneratedRegex(@"^The key `(?<key>.*?)` is already defined at \((?<line>\d+),", RegexOptions.Singleline)]
     private static partial Regex Redefinition { get; }
 
-    /// <summary>Reads a text.</summary>
-    /// <param name="text">The whole document; a byte order mark at its start is skipped, and lines may end as on any system.</param>
-    /// <param name="fileName">What errors call it.</param>
-    /// <returns>The root table.</returns>
+    /// <param name="text">The document, with any style of line ending. An initial byte order mark is skipped.</param>
+    /// <param name="fileName">The name in error messages.</param>
     /// <exception cref="PgClusterException">The text is not TOML 1.1.</exception>
     public static ConfigValue.Table Parse(string text, string fileName)
     {
@@ -56,7 +52,7 @@ internal static partial class TomlReader
         DocumentSyntax document;
         try
         {
-            // The parser fails where a file ends within an escape: with a line end behind it, none does.
+            // The parser fails if a file ends within an escape sequence. The added newline prevents that.
             document = SyntaxParser.Parse(text + '\n', new TomlSerializerOptions { MaxDepth = MaximumDepth }, fileName);
         }
         catch (TomlException)
@@ -70,15 +66,13 @@ internal static partial class TomlReader
     }
 
     /// <summary>Reads the bytes of a file: UTF-8, or UTF-16 as Windows PowerShell writes it.</summary>
-    /// <param name="bytes">The whole document.</param>
-    /// <param name="fileName">What errors call it.</param>
-    /// <returns>The root table.</returns>
-    /// <exception cref="PgClusterException">The bytes are no text, or the text is not TOML 1.1.</exception>
+    /// <param name="fileName">The name in error messages.</param>
+    /// <exception cref="PgClusterException">The encoding is invalid, or the text is not TOML 1.1.</exception>
     public static ConfigValue.Table ParseUtf8(ReadOnlySpan<byte> bytes, string fileName)
     {
         switch (bytes)
         {
-            // By its mark, or by half of its first character: no text has a zero.
+            // UTF-16 is recognized by its byte order mark, or by a zero byte in the first character.
             case [0xFF, 0xFE, ..] or [not 0, 0, ..]:
                 return Parse(Encoding.Unicode.GetString(bytes), fileName);
             case [0xFE, 0xFF, ..] or [0, not 0, ..]:
@@ -124,15 +118,13 @@ internal static partial class TomlReader
             ? int.MaxValue
             : diagnostic.Span.Offset;
 
-    /// <summary>
-    /// Says in plain words what the parser found first. Its own sentences name its tokens, and repeat values, which may be secret.
-    /// </summary>
+    /// <summary>Rewords the parser's first error, whose own message names internal tokens and quotes values that may be secret.</summary>
     static PgClusterException Explain(DiagnosticMessage first, DocumentSyntax document, string text, string fileName)
     {
         var at = Math.Min(OffsetOf(first, text), text.Length);
         if (Redefinition.Match(first.Message) is { Success: true } twice)
         {
-            // The place of a header is its bracket.
+            // The parser reports the position of a header's bracket.
             return Twice(
                 fileName, PositionAt(text, at + text.AsSpan(at).IndexOfAnyExcept('[')), twice.Groups["key"].Value,
                 int.Parse(twice.Groups["line"].Value, CultureInfo.InvariantCulture));
@@ -170,14 +162,14 @@ internal static partial class TomlReader
             : Ends("for an array") || Begins("Missing a `,`") ? Unexpected("a comma or ]")
             : Unexpected("a key, a comma or }");
 
-        // Between beginning and end there may be words of the file.
+        // The middle of the message may quote the file.
         bool Begins(string part) => first.Message.StartsWith(part, StringComparison.Ordinal);
         bool Ends(string part) => first.Message.EndsWith(part, StringComparison.Ordinal);
         PgClusterException Unexpected(string expected) => At(at, $"found {Found(text, at)}", expected);
         PgClusterException At(int offset, string wrong, string expected) => Error(fileName, PositionAt(text, offset), wrong, expected);
     }
 
-    /// <summary>What stands here. Characters that look like others have their name.</summary>
+    /// <summary>Describes the character at an offset. Easily confused characters are named.</summary>
     static string Found(string text, int at) => at >= text.Length ? "the end of the file" : text[at] switch
     {
         '\n' => "the end of the line",

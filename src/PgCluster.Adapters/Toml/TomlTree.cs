@@ -3,7 +3,7 @@ using Tomlyn.Syntax;
 
 namespace PgCluster.Adapters.Toml;
 
-/// <summary>Makes the tree of values out of the parser's tree of syntax.</summary>
+/// <summary>Converts the parser's syntax tree to a tree of values.</summary>
 sealed class TomlTree(string fileName)
 {
     public ConfigValue.Table Read(DocumentSyntax document)
@@ -38,7 +38,7 @@ sealed class TomlTree(string fileName)
         path.Aggregate(table, (parent, key) => Enter(parent, key, key.Position));
 
     /// <summary>
-    /// The table under a key, made when there is none. Only tables and arrays that headers and dotted keys made are lists, and grow.
+    /// Finds or creates the table under a key. Only the tables and arrays of headers and dotted keys are extensible lists.
     /// </summary>
     ConfigValue.Table Enter(ConfigValue.Table parent, Key key, SourcePosition position, bool isElement = false)
     {
@@ -83,7 +83,7 @@ sealed class TomlTree(string fileName)
                 Fill(table, inline.Items.Select(item => item.KeyValue!));
                 return table with { Entries = table.Entries.ToArray() };
 
-            // The parser lets both pass. Hexadecimal numbers have no sign, and infinity is written inf.
+            // The parser accepts both overflows. Hexadecimal numbers have no sign, and infinity is written inf.
             case IntegerValueSyntax { Value: < 0, Token.TokenKind: not TokenKind.Integer }
                 or FloatValueSyntax { Value: double.PositiveInfinity or double.NegativeInfinity, Token.TokenKind: TokenKind.Float }:
                 throw TomlReader.TooLarge(fileName, position);

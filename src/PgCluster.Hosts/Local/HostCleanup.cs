@@ -8,7 +8,7 @@ internal sealed class HostCleanup(HostPlan plan)
 {
     private const string KeptDataFile = HostTexts.Folder + "/kept-data";
 
-    // What the agent keeps next to a data directory.
+    // The files that the agent keeps next to a data directory.
     private static readonly string[] DataSuffixes =
         [".before-*", ".discarded-wal-*", ".diverged-*", ".guard", ".pgbackrest", ".pgcluster-*", ".recovery.log"];
 
@@ -20,7 +20,7 @@ internal sealed class HostCleanup(HostPlan plan)
     {
         var uninstalls = plan.Order.Task == HostTask.Uninstall;
 
-        // An edited data_directory must not lead the deletion to another server.
+        // An edited data_directory must not cause the deletion of another server.
         var declared = Host.Node?.DataDirectory;
         var recorded = plan.Before?.Node?.DataDirectory ?? DurableFile.ReadOrEmpty(KeptDataFile);
         if (plan.Order.RemovesData && Directory.Exists(declared) && declared != recorded)

@@ -1,6 +1,6 @@
 namespace PgCluster.Hosts;
 
-/// <summary>A file as the setup of a host wants it.</summary>
+/// <summary>The desired state of a file on a host.</summary>
 /// <param name="Owner">The user that alone may read it; null for a file of root that every user may read.</param>
 internal sealed record HostFile(string Path, string Content, OsAccount? Owner = null)
 {

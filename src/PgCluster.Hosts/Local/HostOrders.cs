@@ -51,7 +51,7 @@ internal static class HostOrders
         return [.. results];
     }
 
-    /// <summary>A colleague may have changed the host since the workstation made its plan.</summary>
+    /// <summary>Another operator may have changed the host since the workstation created its plan.</summary>
     private static void CheckRevision(HostPlan plan)
     {
         if (plan.Order is { Task: HostTask.Configure, Revisions: [_, ..] known } && File.Exists(HostTexts.ConfigFile)

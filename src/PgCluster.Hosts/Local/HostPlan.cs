@@ -2,7 +2,7 @@ using PgCluster.Adapters.Hosts;
 
 namespace PgCluster.Hosts;
 
-/// <summary>What this host lacks for an order. Planning changes nothing, and a repeated order finds only what is left to do.</summary>
+/// <summary>The changes that an order requires on this host. Planning changes nothing, and omits the changes already applied.</summary>
 internal sealed class HostPlan(HostRoles host, HostOrder order, TimeProvider time)
 {
     private static readonly TimeSpan ProgramTimeout = TimeSpan.FromHours(1);

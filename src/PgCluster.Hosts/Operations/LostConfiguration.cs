@@ -5,7 +5,7 @@ using PgCluster.Engine.Node;
 
 namespace PgCluster.Hosts;
 
-/// <summary>Gives a new cluster what the repository records of a lost one, before its data is restored.</summary>
+/// <summary>Applies a lost cluster's configuration from the repository to a new cluster, before its data is restored.</summary>
 internal sealed class LostConfiguration(ClusterFolder folder, HostFleet fleet, ClusterTasks tasks)
 {
     public List<PreflightCheck> Warnings { get; } = [];

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace PgCluster.Hosts;
 
-/// <summary>Reads what dpkg and apt print in the C locale.</summary>
+/// <summary>Parses the output of dpkg and apt in the C locale.</summary>
 internal static partial class AptOutput
 {
     public const string StatusFormat = "${db:Status-Status} ${Package} ${Version}\n";

@@ -78,7 +78,7 @@ internal static class EtcdSettings
         })]);
     }
 
-    /// <summary>Sets what etcd reads when it starts without data.</summary>
+    /// <summary>Sets the options that etcd reads when it starts without data.</summary>
     public static string WithInitialCluster(string text, string members, bool exists)
     {
         string[] settings = [$"ETCD_INITIAL_CLUSTER={members}", $"ETCD_INITIAL_CLUSTER_STATE={(exists ? "existing" : "new")}"];

@@ -2,7 +2,7 @@ using PgCluster.Engine.Access;
 
 namespace PgCluster.Hosts;
 
-/// <summary>What a host must offer, and what must not be in use on it.</summary>
+/// <summary>The requirements for a host, including the resources that must be unused.</summary>
 /// <param name="PostgresVersion">The major version to install; null when none could be chosen.</param>
 /// <param name="PackageArchitectures">The architectures for which the workstation has the package pgcluster.</param>
 /// <param name="Authority">This cluster's CA in PEM, by which a host of an earlier run is recognized; null before it exists.</param>

@@ -3,7 +3,7 @@ using PgCluster.Engine.Access;
 
 namespace PgCluster.Hosts;
 
-/// <summary>What a workstation asks of a host. Both run the same version of PgCluster, so the format is not a contract.</summary>
+/// <summary>A workstation's request to a host. Both run the same version of PgCluster, so the format is not a contract.</summary>
 /// <param name="Config">The text of cluster.toml; null for the host's own file.</param>
 internal sealed record HostOrder(HostTask Task, string Name, string? Config)
 {
@@ -84,7 +84,7 @@ internal enum HostTask
 /// <param name="Path">The path on the host. That of a directory ends with a slash.</param>
 internal sealed record FileCopy(string Path, string Content, bool IsSecret);
 
-/// <param name="Changes">What was done or, in a preview, what would be done.</param>
+/// <param name="Changes">The applied changes or, in a preview, the planned ones.</param>
 internal sealed record HostResult(
     IReadOnlyList<PreflightCheck> Checks, IReadOnlyList<string> Changes, IReadOnlyList<FileCopy> Files, bool InstallsPackages);
 

@@ -2,7 +2,7 @@ using PgCluster.Engine.Access;
 
 namespace PgCluster.Hosts;
 
-/// <summary>What the configuration declares for one host: a node, a witness or a separate pooler.</summary>
+/// <summary>The configured roles of one host: a node, a witness or a separate pooler.</summary>
 internal sealed record HostRoles(ClusterConfig Config, string Name)
 {
     public const string AgentUnit = "pgcluster-supervise.service";

@@ -4,9 +4,7 @@ using System.Text;
 
 namespace PgCluster.Hosts;
 
-/// <summary>
-/// What a host has reported about itself, as lines of <c>key=value</c>. Other lines, such as a login banner, are ignored.
-/// </summary>
+/// <summary>A host's report about itself, as lines of <c>key=value</c>. Other lines, such as a login banner, are ignored.</summary>
 /// <param name="askedAt">The workstation's time when the survey began.</param>
 internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset askedAt)
 {
@@ -45,7 +43,7 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
 
     public IEnumerable<int> ListeningPorts => _values["port"].Select(port => (int?)Number(port)).OfType<int>().Distinct();
 
-    /// <summary>Those of the paths that were asked for that have content.</summary>
+    /// <summary>The surveyed paths that have content.</summary>
     public IEnumerable<string> UsedPaths => _values["used"];
 
     /// <summary>Debian's instances of PostgreSQL, running or not, with their ports.</summary>
@@ -118,7 +116,7 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     private static int? MajorOf(string? package) => package?.Split('-') is ["postgresql", var major] ? (int?)Number(major) : null;
 }
 
-/// <summary>A PostgreSQL server, in its own words.</summary>
+/// <summary>The facts that a running PostgreSQL server reports.</summary>
 internal sealed record RunningServer(
     int Port, int Version, bool IsPrimary, string SystemIdentifier, string DataDirectory, string ConfigFile)
 {

@@ -36,7 +36,7 @@ internal static partial class RepositoryChecks
         var id = UserId(nodes);
         if (!backup.ReadOnly && nodes.FirstOrDefault(n => n.PostgresUserId is { } own ? own != id : n.Users.Contains(id)) is { } odd)
         {
-            // Some file systems map the users. The check BackupNode has the final word.
+            // Some file systems map user ids, so the check BackupNode is authoritative.
             yield return new("RepositoryOwner", isStarted
                 && odd.StanzaOwner == odd.PostgresUserId ? CheckStatus.Passed : CheckStatus.Failed,
                 Invariant($"the repository needs the user postgres with id {id}, which {odd.Name} uses differently"),

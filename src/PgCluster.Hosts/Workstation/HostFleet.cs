@@ -27,7 +27,7 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     /// <summary>The cluster's major version; null while it is unknown.</summary>
     public int? PostgresVersion { get; set; }
 
-    /// <summary>What the databases need on every node; null while it is unknown.</summary>
+    /// <summary>The databases' requirements on every node; null while they are unknown.</summary>
     public DatabaseNeeds? Needs { get; set; }
 
     public IReadOnlyList<string> WithoutEtcdData =>

@@ -119,7 +119,7 @@ internal static class HostScripts
         END
         """;
 
-    /// <summary>A word of the shell.</summary>
+    /// <summary>Quotes text as one shell word.</summary>
     public static string Quote(string text) => $"'{text.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
     // /tmp may be mounted with noexec.

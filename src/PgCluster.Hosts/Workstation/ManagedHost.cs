@@ -50,7 +50,7 @@ internal sealed class ManagedHost(HostSurvey survey, PackageFile? package, TimeP
     public Task<HostResult[]> PreviewAsync(IEnumerable<HostOrder> orders, CancellationToken cancellationToken) =>
         SendAsync([.. orders.Select(order => order with { IsPreview = true })], "", cancellationToken);
 
-    /// <returns>What was done.</returns>
+    /// <returns>A description of the applied changes.</returns>
     public async Task<string> RunAsync(HostOrder[] orders, CancellationToken cancellationToken)
     {
         await InstallPackageAsync(cancellationToken);

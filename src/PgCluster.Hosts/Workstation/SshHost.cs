@@ -5,7 +5,7 @@ namespace PgCluster.Hosts;
 /// </summary>
 internal sealed class SshHost(SshTarget target, TimeProvider time)
 {
-    // The caller's step has the timeout that counts.
+    // The timeout of the caller's step applies instead.
     private static readonly TimeSpan Unlimited = TimeSpan.FromDays(1);
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromMinutes(3);
 
@@ -14,7 +14,7 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
     // A run that was interrupted may have left its script running.
     private const string Exclusive = "flock --close /run/pgcluster-setup.lock";
 
-    /// <summary>Reads what the host has, and changes nothing.</summary>
+    /// <summary>Inspects the host without changing it.</summary>
     /// <param name="script">The surveys of <see cref="HostScripts"/>.</param>
     public async Task<HostSurvey> SurveyAsync(string script, CancellationToken cancellationToken)
     {

@@ -37,7 +37,7 @@ public sealed record RestoreRequest
     public required string Actor { get; init; }
 }
 
-/// <summary>What a restore would do.</summary>
+/// <summary>The plan of a restore.</summary>
 public sealed record RestorePlan
 {
     /// <summary>The node that restores the backup.</summary>

@@ -3,7 +3,6 @@ using Npgsql;
 namespace PgCluster.Adapters.Backups;
 
 /// <summary>Compares one database at the fork and at the end of the discarded WAL.</summary>
-/// <param name="oid">The OID of the database.</param>
 /// <param name="includeShared">True in the one database that reports the shared catalogs.</param>
 internal sealed class DatabaseComparison(uint oid, bool includeShared, LostTransactions lost, MemoryLimit memory)
 {
@@ -101,7 +100,6 @@ internal sealed class DatabaseComparison(uint oid, bool includeShared, LostTrans
         ? $"an open transaction held an ACCESS EXCLUSIVE lock on the table {when}"
         : $"could not read the table {when}: {error.MessageText}";
 
-    /// <param name="Table">Its definition.</param>
     /// <param name="Blocks">The changed blocks; null when its file was replaced.</param>
     private sealed record TableAtFork(TableDefinition Table, IReadOnlyCollection<uint>? Blocks)
     {

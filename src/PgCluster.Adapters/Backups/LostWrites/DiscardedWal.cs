@@ -8,7 +8,6 @@ namespace PgCluster.Adapters.Backups;
 /// <param name="ForkTimeline">The last timeline that it shares with the cluster.</param>
 /// <param name="Fork">The first position that the cluster does not have.</param>
 /// <param name="First">The first record after the fork.</param>
-/// <param name="Last">The last record.</param>
 /// <param name="SegmentBytes">wal_segment_size.</param>
 internal sealed record DiscardedWal(
     string Directory, TimelineHistory History, int ForkTimeline, Lsn Fork, WalRecord First, WalRecord Last, ulong SegmentBytes)

@@ -25,7 +25,7 @@ internal sealed record TableDefinition(uint Oid, string Name, uint File)
 
     internal bool HasRowsInWal => File != 0 && !IsCatalog && !IsUnlogged && !IsMaterializedView;
 
-    /// <summary>What is reported when the table is created or altered.</summary>
+    /// <summary>The description of a created or altered table.</summary>
     internal string Describe() =>
         $"{(IsMaterializedView ? "materialized view " : IsUnlogged ? "unlogged " : "")}{Name} "
         + $"({string.Join(", ", Columns.Select(column => $"{column.Quoted} {column.Type}"))})"
@@ -34,7 +34,6 @@ internal sealed record TableDefinition(uint Oid, string Name, uint File)
 }
 
 /// <param name="Number">attnum, which a rename or a new type does not change.</param>
-/// <param name="Name">Its name.</param>
 /// <param name="Quoted">Its name, quoted as in SQL.</param>
 /// <param name="Type">Its type as in SQL.</param>
 internal sealed record ColumnDefinition(int Number, string Name, string Quoted, string Type)

@@ -86,7 +86,7 @@ internal sealed partial class WalScan : IDisposable
 
     private async Task FetchAsync(ulong number, RecoveryServer recovery, CancellationToken cancellationToken)
     {
-        // A command may remove what is older than %r.
+        // The command may remove the files older than %r.
         var name = _wal.SegmentName(number);
         var script = Placeholder().Replace(
             recovery.RestoreCommand,

@@ -2,13 +2,10 @@ using System.Globalization;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Where a copy of a server listens, when it has nothing but the server's own configuration to go by.</summary>
+/// <summary>Derives the listen_addresses of a new standby that has only the configuration of its source.</summary>
 internal static class ListenAddresses
 {
-    /// <summary>listen_addresses of the copy; null when that of the source will do on every host.</summary>
-    /// <param name="source">listen_addresses of the source.</param>
-    /// <param name="sourceHost">Where the source is reached.</param>
-    /// <param name="ownHost">Where the copy is to be reached.</param>
+    /// <summary>The standby's listen_addresses; null when the source's value works on every host.</summary>
     internal static string? ForCopy(string source, string sourceHost, string ownHost)
     {
         var addresses = source.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
@@ -18,7 +15,7 @@ internal static class ListenAddresses
             return null;
         }
 
-        // Its other addresses are the source's host's.
+        // The other addresses belong to the source's host.
         return string.Join(", ", addresses.Where(a => a is "localhost" or "127.0.0.1" or "::1" && a != ownHost).Append(ownHost));
     }
 

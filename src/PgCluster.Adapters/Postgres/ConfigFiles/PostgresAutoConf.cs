@@ -1,8 +1,8 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// postgresql.auto.conf, the file ALTER SYSTEM writes, edited without a server: one has to be a standby before it is started. Comments and
-/// settings of others stay as they are.
+/// Edits postgresql.auto.conf without a server, because a standby is configured before it starts. Comments and other settings are
+/// preserved.
 /// </summary>
 internal sealed class PostgresAutoConf
 {
@@ -34,8 +34,8 @@ internal sealed class PostgresAutoConf
         return index < 0 ? null : ConfLine.Parse(_lines[index])!.Value;
     }
 
-    /// <summary>Sets a setting. False when it had this value already.</summary>
-    /// <exception cref="ArgumentException">The value has a line break: the file cannot hold one.</exception>
+    /// <summary>Returns false if the setting already had this value.</summary>
+    /// <exception cref="ArgumentException">The value contains a line break or a NUL character.</exception>
     internal bool Set(string name, string value)
     {
         if (value.AsSpan().ContainsAny('\n', '\r', '\0'))
@@ -57,7 +57,7 @@ internal sealed class PostgresAutoConf
             return true;
         }
 
-        // The last one counts: earlier ones would come back to life if somebody removed it.
+        // The last line takes effect. Remove the earlier ones, which would apply again if that line were deleted.
         _lines[last] = line;
         for (var i = last - 1; i >= 0; i--)
         {
@@ -70,10 +70,10 @@ internal sealed class PostgresAutoConf
         return true;
     }
 
-    /// <summary>Takes a setting out. False when it was not there.</summary>
+    /// <summary>Returns false if the setting was absent.</summary>
     internal bool Remove(string name) => RemoveLines(name, line => IsSetting(line, name));
 
-    /// <summary>Adds a line that wins over the setting's other lines, which stay. False when it does so already.</summary>
+    /// <summary>Adds a line that overrides the setting's other lines, and keeps them. False if the value already applies.</summary>
     internal bool Override(string name, string value)
     {
         if (Get(name) == value)
@@ -87,10 +87,10 @@ internal sealed class PostgresAutoConf
         return true;
     }
 
-    /// <summary>Takes out the line of <see cref="Override"/>. False when it was not there.</summary>
+    /// <summary>Removes the line of <see cref="Override"/>. False if it was absent.</summary>
     internal bool RemoveOverride(string name, string value) => RemoveLines(name, line => IsSetting(line, name, value));
 
-    /// <summary>True when any line has this value, whether or not it wins.</summary>
+    /// <summary>True when any line has this value, even an overridden one.</summary>
     internal bool Has(string name, string value) => _lines.Exists(line => IsSetting(line, name, value));
 
     public override string ToString() => _lines.Count == 0 ? "" : string.Join('\n', _lines) + "\n";

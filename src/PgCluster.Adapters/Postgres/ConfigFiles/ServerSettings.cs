@@ -89,8 +89,7 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
                 return true;
             }
 
-            // An ALTER SYSTEM of the running server came between: what it has set must not be lost, so the edit is made once more, on what
-            // it wrote.
+            // A concurrent ALTER SYSTEM has changed the file. Repeat the edit on its content, so that its change is not lost.
             known = content;
         }
     }
@@ -152,12 +151,12 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
     }
 
     /// <summary>
-    /// Gives a standby that ended while it was starting what pg_control says it needs. Not before each start: what a server would start
-    /// with is known to its own program only, and that takes as long as the start.
+    /// Raises the limits of a standby that failed to start to the values in pg_control. This is not done before each start, because reading
+    /// the configured values with postgres takes as long as the start.
     /// </summary>
     /// <returns>
-    /// The arguments for the next start; null when it lacked something else. If the cluster manages the settings, the values go on the
-    /// command line, because in postgresql.auto.conf they would overrule every later change.
+    /// The arguments for the next start; null when no limit was too low. If the cluster manages the settings, the values are passed on the
+    /// command line, because in postgresql.auto.conf they would override every later change.
     /// </returns>
     internal async Task<string[]?> RaiseLimitsAsync(CancellationToken cancellationToken)
     {
@@ -183,7 +182,7 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
         }
         catch (PgClusterException)
         {
-            // Why the server did not start says more than why this could not be found out.
+            // The startup error is more useful than this one.
             return null;
         }
     }

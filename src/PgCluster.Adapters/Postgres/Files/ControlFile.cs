@@ -4,25 +4,23 @@ using System.Runtime.InteropServices;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>What a server last wrote into global/pg_control.</summary>
-/// <param name="State">How it was left.</param>
-/// <param name="SystemIdentifier">Which database system this is.</param>
+/// <summary>The content of global/pg_control.</summary>
 /// <param name="CheckpointLsn">Where the latest checkpoint record begins.</param>
 /// <param name="Timeline">Timeline of that checkpoint.</param>
 internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, Lsn CheckpointLsn, int Timeline)
 {
-    // PG_CONTROL_VERSION of PostgreSQL 13-16, 17 and 18. In all of them the fields read here stand at the same place.
+    // PG_CONTROL_VERSION of PostgreSQL 13-16, 17 and 18. The fields read here have the same offsets in all of them.
     private static readonly uint[] KnownLayouts = [1300, 1700, 1800];
     private static readonly TimeSpan ProgramTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>True when the server shut down in an orderly way, as a primary or as a standby.</summary>
+    /// <summary>True after a clean shutdown, as a primary or as a standby.</summary>
     internal bool IsClean => State is ControlState.ShutDown or ControlState.ShutDownInRecovery;
 
     internal PostgresShutdown ToShutdown() => new(IsClean, CheckpointLsn, Timeline);
 
     /// <summary>
-    /// Reads it directly, because a stop stands inside the clients' write gap and starting pg_controldata takes longer than the rest of it.
-    /// A layout that is not known yet is left to that program.
+    /// Reads the file directly, because clients wait during a shutdown, and pg_controldata would take longer than the rest of it. Falls
+    /// back to pg_controldata for an unknown layout.
     /// </summary>
     internal static async Task<ControlFile> ReadAsync(
         string dataDirectory, Func<string> findBinDirectory, TimeProvider time, CancellationToken cancellationToken)
@@ -67,7 +65,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
     internal static bool HasUnknownLayout(ReadOnlySpan<byte> bytes) =>
         bytes.Length >= 512 && !KnownLayouts.Contains(MemoryMarshal.Read<uint>(bytes[8..]));
 
-    /// <summary>Null when the layout is unknown or the checksum does not fit: cut short, or read in the middle of a write.</summary>
+    /// <summary>Null for an unknown layout or a wrong checksum, as in a truncated file or a torn read.</summary>
     internal static ControlFile? TryParse(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < 512 || HasUnknownLayout(bytes) || !HasValidChecksum(bytes))
@@ -82,7 +80,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
             (int)MemoryMarshal.Read<uint>(bytes[48..]));
     }
 
-    /// <summary>Reads what pg_controldata prints in the C locale.</summary>
+    /// <summary>Parses the output of pg_controldata in the C locale.</summary>
     internal static ControlFile ParseText(string text)
     {
         var fields = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -134,7 +132,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
 
     private static bool HasValidChecksum(ReadOnlySpan<byte> bytes)
     {
-        // CRC-32C of everything before it. Where it stands depends on the version, so it is looked for behind the fields all of them have.
+        // The CRC-32C covers all preceding bytes. Its offset depends on the version, so search for it after the common fields.
         var crc = uint.MaxValue;
         for (var at = 0; at <= 508; at += 4)
         {
@@ -152,21 +150,17 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
 }
 
 /// <summary>
-/// Those fields of pg_control that a rejoin needs, as pg_controldata prints them. Not for the write gap: starting that program takes a
-/// while.
+/// The fields of pg_control that a rejoin needs. They come from pg_controldata, which is too slow to run while clients wait.
 /// </summary>
-/// <param name="Control">State, identifier, checkpoint.</param>
 /// <param name="MinRecovery">How far a standby has to replay to be consistent; 0/0 on a primary.</param>
-/// <param name="MinRecoveryTimeline">Timeline of that; 0 on a primary.</param>
+/// <param name="MinRecoveryTimeline">The timeline of that position; 0 on a primary.</param>
 /// <param name="SegmentBytes">Size of a WAL segment.</param>
 /// <param name="PageBytes">Size of a WAL page.</param>
 /// <param name="CanBeRewound">wal_log_hints or data checksums were on when it last ran.</param>
 internal sealed record ControlData(
     ControlFile Control, Lsn MinRecovery, int MinRecoveryTimeline, int SegmentBytes, int PageBytes, bool CanBeRewound)
 {
-    /// <summary>
-    /// What a standby must have at least, by the names of the settings: the primary's values as far as its WAL was replayed.
-    /// </summary>
+    /// <summary>The minimum values of a standby's settings, by name. They are the primary's values at the replay position.</summary>
     internal IReadOnlyDictionary<string, long> Limits { get; init; } = new Dictionary<string, long>();
 
     private static readonly (string Setting, string Field)[] LimitFields =
@@ -216,24 +210,18 @@ internal sealed record ControlData(
 /// <summary>PostgreSQL's DBState, with its numbers.</summary>
 internal enum ControlState
 {
-    /// <summary>Before the first recovery was decided on.</summary>
     Startup = 0,
 
-    /// <summary>Shut down cleanly as a primary.</summary>
     ShutDown = 1,
 
-    /// <summary>Shut down cleanly as a standby.</summary>
     ShutDownInRecovery = 2,
 
-    /// <summary>Was shutting down.</summary>
     ShuttingDown = 3,
 
-    /// <summary>Was recovering from a crash.</summary>
     InCrashRecovery = 4,
 
     /// <summary>Was a standby, or restoring.</summary>
     InArchiveRecovery = 5,
 
-    /// <summary>Was a primary.</summary>
     InProduction = 6,
 }

@@ -31,7 +31,7 @@ internal sealed class DataDirectory(string node, string path) : IDataDirectory
         }
     }
 
-    // A thread of its own: a disk that hangs must not take one from the pool.
+    // A dedicated thread, so that a hung disk does not block the thread pool.
     public Task<string?> TryWriteAsync() =>
         Task.Factory.StartNew(
             () => TryWrite(Wal) ?? TryWrite(path), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);

@@ -3,9 +3,9 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// The standby.signal of a primary that has lost the leadership. PostgreSQL ignores the file's content and starts in recovery, whichever
-/// program starts it. The agent recognizes the content, and still treats the server as a former primary: it has no vote, its WAL is
-/// compared before it follows a leader, and the agent removes the file when the node leads again.
+/// The standby.signal of a primary that has lost the leader lease. PostgreSQL ignores the file's content and starts in recovery, whichever
+/// program starts it. The agent recognizes the content, and still treats the server as a former primary: it has no vote, and its WAL is
+/// compared before it follows a leader. The agent removes the file when the node becomes the leader again.
 /// </summary>
 internal sealed class DeposedMark(string dataDirectory)
 {

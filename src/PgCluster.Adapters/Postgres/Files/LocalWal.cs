@@ -1,6 +1,6 @@
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>The WAL of a server that does not run.</summary>
+/// <summary>The WAL of a stopped server.</summary>
 internal sealed class LocalWal
 {
     private readonly string _directory;
@@ -15,10 +15,10 @@ internal sealed class LocalWal
         History = history;
     }
 
-    /// <summary>The timelines it went through, up to the one it would go on reading.</summary>
+    /// <summary>The history of the timeline on which recovery would continue.</summary>
     internal TimelineHistory History { get; }
 
-    /// <summary>Where its last whole record ends; null when the latest checkpoint cannot be read.</summary>
+    /// <summary>The end of the last complete record; null when the latest checkpoint cannot be read.</summary>
     internal Lsn? End { get; private init; }
 
     internal static LocalWal Read(string dataDirectory, ControlData control)
@@ -27,7 +27,7 @@ internal sealed class LocalWal
         var newest = Math.Max(control.Control.Timeline, control.MinRecoveryTimeline);
         foreach (var file in FilesIn(directory))
         {
-            // A standby that received a new timeline says so late in its control file.
+            // A standby records a new timeline in pg_control only some time after receiving it.
             if (WalSegment.Parse(Path.GetFileName(file), (ulong)control.SegmentBytes) is { Timeline: var timeline } && timeline > newest
                 && File.Exists(Path.Combine(directory, TimelineHistory.FileName(timeline))))
             {
@@ -40,11 +40,11 @@ internal sealed class LocalWal
         var end = reader.FindEnd(control.Control.CheckpointLsn);
         if (end < control.MinRecovery)
         {
-            // WAL it has replayed is not here any more.
+            // Some replayed WAL is missing from pg_wal.
             end = control.MinRecovery;
         }
 
-        // Segments of a timeline may be there, made in advance, with nothing of it in them yet.
+        // A timeline may have preallocated segments that contain none of its records yet.
         var last = Math.Max(history.TimelineBefore(end ?? control.Control.CheckpointLsn), control.Control.Timeline);
         return new LocalWal(directory, control, last == newest ? history : ReadHistory(directory, last)) { End = end };
     }
@@ -62,9 +62,7 @@ internal sealed class LocalWal
             .DefaultIfEmpty(inControlFile).Max();
     }
 
-    /// <summary>
-    /// The segments pg_rewind needs of this server: from the last checkpoint before the fork on. All of them when that cannot be found.
-    /// </summary>
+    /// <summary>The segments that pg_rewind needs, from the last checkpoint before the fork; all if that checkpoint is not found.</summary>
     internal IReadOnlyList<string> SegmentsSinceCheckpointBefore(Lsn fork)
     {
         using var reader = new WalReader(_directory, History, _control.SegmentBytes, _control.PageBytes);
@@ -97,8 +95,8 @@ internal sealed class LocalWal
     }
 
     /// <summary>
-    /// Makes the WAL end at <paramref name="fork"/>: a standby replays everything it has on disk before it asks for more, and what lies
-    /// beyond is not what the upstream has.
+    /// Truncates the WAL at <paramref name="fork"/>. A standby replays all local WAL before it requests more, and the WAL after the fork
+    /// differs from the upstream's.
     /// </summary>
     internal void CutAt(Lsn fork)
     {

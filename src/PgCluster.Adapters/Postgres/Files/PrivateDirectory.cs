@@ -16,7 +16,7 @@ internal static class PrivateDirectory
         owner?.Own(path);
     }
 
-    /// <summary>Copies a file with its permissions; on disk when this returns. A link stays one.</summary>
+    /// <summary>Copies a file with its permissions, and flushes it. A symbolic link is copied as a link.</summary>
     internal static void CopyFile(string from, string to, OsAccount? owner)
     {
         using var rights = FileSystemIdentity.Of(owner);

@@ -4,14 +4,14 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// The WAL that a standby received before it was started, and has not replayed since. It has acknowledged all of it, and yet the server
-/// knows of none before it comes there: by its own word a standby that has just been restarted lacks commits that it has.
+/// The WAL that a standby received before its last start, and has not replayed yet. The standby has acknowledged this WAL, but does not
+/// report it until replay reaches it. A restarted standby therefore appears to lack commits that it has.
 /// </summary>
 internal sealed class UnreplayedWal(string dataDirectory)
 {
     /// <summary>
-    /// What is needed to find its end, as JSON; null once the server has received anything since its start: it has replayed all that it had
-    /// then.
+    /// The inputs for finding the end of that WAL, as JSON. Null once the server has received WAL since its start, because it has then
+    /// replayed all earlier WAL.
     /// </summary>
     internal const string Sql = """
         CASE WHEN pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL THEN (SELECT json_build_object(
@@ -21,11 +21,10 @@ internal sealed class UnreplayedWal(string dataDirectory)
 
     private Found? _found;
 
-    /// <summary>Where it ends; <paramref name="replayed"/> when there is none.</summary>
+    /// <summary>The end of the unreplayed WAL; <paramref name="replayed"/> when there is none.</summary>
     /// <param name="facts">The answer to <see cref="Sql"/>.</param>
-    /// <param name="timeline">The newest timeline that the server has anything of.</param>
-    /// <param name="replayed">Where replay is.</param>
-    /// <param name="cancellationToken">Ends the reading, which takes a while where much is left to replay.</param>
+    /// <param name="timeline">The newest timeline of which the server has any WAL.</param>
+    /// <param name="cancellationToken">Cancels the scan, which is slow with a large backlog.</param>
     internal Lsn FindEnd(JsonElement facts, int timeline, Lsn replayed, CancellationToken cancellationToken)
     {
         if (facts.ValueKind != JsonValueKind.Object)
@@ -33,7 +32,7 @@ internal sealed class UnreplayedWal(string dataDirectory)
             return replayed;
         }
 
-        // As long as the same process replays, and nothing is received, it stays what it is.
+        // The end cannot change while the same startup process runs and no WAL is received.
         var startup = facts.GetProperty("startup") is { ValueKind: JsonValueKind.Number } pid ? pid.GetInt32() : 0;
         if (_found is { } found && found.Startup == startup && found.End > replayed)
         {

@@ -4,8 +4,8 @@ using System.Numerics;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Reads the frames of WAL records from the segments of a server that does not run, to find where its WAL ends. pg_waldump would say so
-/// only in the words of an error. The layout is the same in PostgreSQL 14 to 18.
+/// Reads the record headers in the WAL of a stopped server, to find the end of that WAL. pg_waldump reports the end only in an error
+/// message. The layout is the same in PostgreSQL 14 to 18.
 /// </summary>
 internal sealed class WalReader(string walDirectory, TimelineHistory history, int segmentBytes, int pageBytes) : IDisposable
 {
@@ -17,7 +17,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
     private const ushort ContinuesRecord = 0x1;
     private const ushort OverwritesRecord = 0x8;
 
-    // PostgreSQL refuses to write a longer one.
+    // PostgreSQL's limit on the length of a record.
     private const uint MaxRecord = 1020U << 20;
 
     private readonly ulong _segmentBytes = (ulong)segmentBytes;
@@ -25,15 +25,12 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
     private ulong _pageAt = ulong.MaxValue;
     private (ulong Number, FileStream? File) _segment = (ulong.MaxValue, null);
 
-    /// <summary>Ends a search for the end of much WAL.</summary>
     internal CancellationToken Cancellation { get; init; }
 
     /// <summary>The segment whose absence has ended the last read; null when that read had its files.</summary>
     internal ulong? MissingSegment => _segment.File is null ? _segment.Number : null;
 
-    /// <summary>
-    /// Where the last whole record ends, reading on from <paramref name="start"/>; null when not even that one can be read.
-    /// </summary>
+    /// <summary>The end of the last complete record; null when the record at <paramref name="start"/> is unreadable.</summary>
     internal Lsn? FindEnd(Lsn start)
     {
         Lsn? end = null;
@@ -42,7 +39,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
         {
             Cancellation.ThrowIfCancellationRequested();
 
-            // What a segment held before it was used again has the right form and the wrong predecessor.
+            // An old record in a recycled segment is well-formed, but has the wrong predecessor.
             if (end is not null && record.Previous != last)
             {
                 break;
@@ -81,12 +78,11 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
     }
 
     /// <summary>
-    /// As <see cref="FindEnd"/>, from the end of a record on, which a server has replayed; that very place when no whole record follows.
+    /// Like <see cref="FindEnd"/>, from the end of a replayed record. Returns that position when no complete record follows.
     /// </summary>
     internal Lsn FindEndAfter(Lsn replayed)
     {
-        // What a segment held before it was used again may begin right there too, and names another predecessor than the one that ends
-        // there.
+        // An old record in a recycled segment may begin at exactly this position, but it has another predecessor.
         return Read(replayed) is { } next && Read(next.Previous)?.End == replayed ? FindEnd(replayed) ?? replayed : replayed;
     }
 
@@ -105,7 +101,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
         return record?.Begin;
     }
 
-    /// <summary>The record at a position, or behind the page header there; null when none is whole.</summary>
+    /// <summary>The record at a position, or after the page header there; null if there is no complete record.</summary>
     internal WalRecord? Read(Lsn lsn)
     {
         var begin = SkipPageHeader(lsn.Value);
@@ -120,7 +116,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
             return null;
         }
 
-        // Only its header is kept: what follows the last record may claim to be a gigabyte long.
+        // Only the header is kept, because garbage after the last record may claim a length of a gigabyte.
         var bytes = new byte[RecordHeader];
         if (Collect(begin, (int)header, bytes, out var crc) is not { } end)
         {
@@ -188,7 +184,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
 
     public void Dispose() => _segment.File?.Dispose();
 
-    /// <summary>Reads a record's header and sums up the rest, across pages. Where it ends; null when a page does not continue it.</summary>
+    /// <summary>Reads a record's header and checksums the rest. Returns its end; null when a continuation page is missing.</summary>
     private ulong? Collect(ulong begin, int length, byte[] header, out uint crc)
     {
         crc = uint.MaxValue;
@@ -217,9 +213,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
         return (at + Alignment - 1) / Alignment * Alignment;
     }
 
-    /// <summary>
-    /// After a crash in the middle of a record the server goes on at the next page, which says so; null when it does not.
-    /// </summary>
+    /// <summary>After a crash within a record, the WAL continues on the next page, which has a flag for that. Null without it.</summary>
     private WalRecord? Overwritten(ulong begin)
     {
         var next = (begin / (ulong)_page.Length * (ulong)_page.Length) + (ulong)_page.Length;
@@ -252,7 +246,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
             _pageAt = at;
         }
 
-        // A segment that waits to be filled still holds the pages of its last life.
+        // A recycled segment still contains its old pages.
         var flags = BinaryPrimitives.ReadUInt16LittleEndian(_page.AsSpan(2));
         overwrites = (flags & OverwritesRecord) != 0;
         return BinaryPrimitives.ReadUInt16LittleEndian(_page) != 0
@@ -260,7 +254,7 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
             && (!continues || (flags & ContinuesRecord) != 0);
     }
 
-    /// <summary>A segment of the latest timeline that has it.</summary>
+    /// <summary>Opens the segment on the latest timeline that has it.</summary>
     private FileStream? Open(ulong number)
     {
         if (_segment.Number == number && _segment.File is not null)
@@ -294,12 +288,11 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
     }
 }
 
-/// <summary>The frame of one WAL record.</summary>
-/// <param name="Begin">Where it begins.</param>
-/// <param name="End">Where it ends: the next one begins here, or behind the page header that stands here.</param>
+/// <summary>The position and header of one WAL record.</summary>
+/// <param name="End">The next record begins here, or after the page header at this position.</param>
 /// <param name="Previous">Where the record before it begins.</param>
-/// <param name="Manager">Its resource manager; 0 for the log itself.</param>
-/// <param name="Info">What it is to that manager, the high four bits.</param>
+/// <param name="Manager">The resource manager; 0 for XLOG.</param>
+/// <param name="Info">The record type within that manager, in the high four bits.</param>
 internal sealed record WalRecord(Lsn Begin, Lsn End, Lsn Previous, byte Manager, byte Info)
 {
     private const byte Transaction = 1, Database = 4, Tablespace = 5, Heap = 10;

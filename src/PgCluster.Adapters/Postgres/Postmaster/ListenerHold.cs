@@ -5,11 +5,10 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Duplicates of the TCP sockets a postmaster listens on (pidfd_getfd). As long as one is open the kernel accepts connections for a
-/// postmaster that is dead: they hang, where a pooler that is refused would refuse its clients. Whoever binds the port must come after its
-/// end, which resets what has connected meanwhile. It ends by itself when the server begins to stop, as postmaster.pid says, whoever asked
-/// for that: a restart by hand finds the port free. Unix sockets are not held. While its agent is frozen connections to a server that its
-/// guard has killed hang, as those to a lost host do.
+/// Duplicates of a postmaster's listening TCP sockets (pidfd_getfd). While they are open, connections to a dead postmaster hang instead of
+/// being refused, so a pooler does not reject its clients. The port can be bound again only after their release, which resets the pending
+/// connections. They are released automatically when postmaster.pid shows a shutdown, so a manual restart finds the port free. Unix sockets
+/// are not held. If the software watchdog kills the server of a frozen agent, connections hang as they do to a lost host.
 /// </summary>
 internal sealed class ListenerHold : IDisposable
 {
@@ -30,7 +29,6 @@ internal sealed class ListenerHold : IDisposable
         _duplicate = duplicate;
     }
 
-    /// <summary>True while anything is held.</summary>
     internal bool IsHeld
     {
         get
@@ -42,13 +40,11 @@ internal sealed class ListenerHold : IDisposable
         }
     }
 
-    /// <summary>
-    /// Holds all sockets of a postmaster, or none: at once where it listens already, else as soon as it does. Throws nothing.
-    /// </summary>
-    /// <param name="postmaster">Whose; null when none runs.</param>
-    /// <param name="dataDirectory">Where its postmaster.pid is, without links.</param>
-    /// <param name="notHeld">Told why nothing is held of a postmaster that runs.</param>
-    /// <param name="duplicate">For tests: what takes the place of pidfd_getfd.</param>
+    /// <summary>Holds all sockets of a postmaster, or none, as soon as it listens. Never throws.</summary>
+    /// <param name="postmaster">Null when none is running.</param>
+    /// <param name="dataDirectory">The directory of postmaster.pid, with symbolic links resolved.</param>
+    /// <param name="notHeld">Receives the reason why the sockets of a running postmaster could not be held.</param>
+    /// <param name="duplicate">Replaces pidfd_getfd in tests.</param>
     internal static ListenerHold Take(
         ProcessIdentity? postmaster, string dataDirectory, Action<string> notHeld, Func<int, int, int>? duplicate = null)
     {
@@ -60,18 +56,17 @@ internal sealed class ListenerHold : IDisposable
 
         hold.Try(() => hold._changes = hold.Watch());
 
-        // After the watch has begun: nothing that changes goes unseen.
+        // Check after starting the watch, so that no change is missed.
         hold.Look();
         return hold;
     }
 
-    /// <summary>The inodes of the sockets that listen, of the text of /proc/PID/net/tcp or tcp6.</summary>
+    /// <summary>The inodes of the listening sockets in /proc/PID/net/tcp or tcp6.</summary>
     internal static IEnumerable<string> Listening(string table) => table.Split('\n').Skip(1)
         .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
         .Where(fields => fields is [_, _, _, "0A", _, _, _, _, _, _, ..])
         .Select(fields => fields[9]);
 
-    /// <summary>Closes them.</summary>
     public void Dispose()
     {
         End();
@@ -133,15 +128,15 @@ internal sealed class ListenerHold : IDisposable
         watcher.Changed += (_, _) => Look();
         watcher.Deleted += (_, _) => Look();
 
-        // Too much went on to be told of.
+        // The event queue has overflowed.
         watcher.Error += (_, _) => Look();
         watcher.EnableRaisingEvents = true;
         return watcher;
     }
 
     /// <summary>
-    /// A postmaster that is killed leaves its file as it is. One that has just started finds the file of the one before, or none; then its
-    /// own, with no status before it listens.
+    /// A killed postmaster leaves postmaster.pid unchanged. Just after a start, the file is missing or is the previous postmaster's. The
+    /// new file has no status until the postmaster listens.
     /// </summary>
     private void Look()
     {
@@ -175,7 +170,7 @@ internal sealed class ListenerHold : IDisposable
         {
             End();
 
-            // One that died meanwhile is no obstacle for the next.
+            // A failure caused by the postmaster's exit does not affect the next postmaster.
             if (_postmaster is { IsRunning: true })
             {
                 _notHeld(e.Message);

@@ -2,8 +2,7 @@ using System.Globalization;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>What postmaster.pid says. It outlives a killed postmaster, so nothing in it is true without a look at the process.</summary>
-/// <param name="Pid">Process id of the postmaster.</param>
+/// <summary>The content of postmaster.pid. The file outlives a killed postmaster, so callers must also check the process.</summary>
 /// <param name="Port">TCP port; 0 when not written yet.</param>
 /// <param name="SharedMemoryId">Identifier of its System V segment; -1 when not written yet.</param>
 /// <param name="Status">
@@ -13,7 +12,7 @@ internal sealed record PostmasterFile(int Pid, int Port, int SharedMemoryId, str
 {
     internal const string FileName = "postmaster.pid";
 
-    /// <summary>Reads it from a data directory; null when it is missing or not yet written.</summary>
+    /// <summary>Null when the file is missing or not yet written.</summary>
     public static PostmasterFile? Read(string dataDirectory)
     {
         try
@@ -33,7 +32,7 @@ internal sealed record PostmasterFile(int Pid, int Port, int SharedMemoryId, str
         int Number(string value, int missing) =>
             int.TryParse(value, NumberStyles.Integer, CultureInfo.InvariantCulture, out var n) ? n : missing;
 
-        // A stand-alone backend writes its number negated; it is no postmaster.
+        // A single-user backend writes its pid negated, and is not a postmaster.
         return Number(Line(1), 0) is > 0 and var pid
             ? new PostmasterFile(
                 pid, Number(Line(4), 0), Number(Line(7).Split(' ', StringSplitOptions.RemoveEmptyEntries).LastOrDefault() ?? "", -1),

@@ -19,7 +19,7 @@ internal sealed class PostmasterProcess(
     private static readonly string[] WithoutUpstream =
         ["-c", "primary_conninfo=", "-c", "restore_command=", "-c", "recovery_target_timeline=current"];
 
-    // A start lets go under it: what is taken meanwhile is of a postmaster that runs, and so not in the way of a new one.
+    // A start releases the sockets under this lock. A concurrent hold is thus of a running postmaster, and cannot block a new one.
     private readonly Lock _holding = new();
     private ListenerHold? _hold;
     private bool _saidNotHeld;
@@ -27,7 +27,7 @@ internal sealed class PostmasterProcess(
 
     public Task WaitForExitAsync(CancellationToken cancellationToken) =>
 
-        // Not by way of the runtime, which tells a parent only after it has reaped the child: each moment counts here.
+        // The runtime reports an exit only after it has reaped the child, which is too slow here.
         tracker.Find() is { } postmaster ? postmaster.WaitForExitAsync(server.Time, cancellationToken) : Task.CompletedTask;
 
     public async Task<bool> WaitForBackendCrashAsync(CancellationToken cancellationToken)
@@ -110,7 +110,7 @@ internal sealed class PostmasterProcess(
         var control = await server.ReadControlAsync(cancellationToken);
         if (!control.IsClean)
         {
-            // Backends of a killed postmaster may still write for a moment; only when they are gone the server is.
+            // The backends of a killed postmaster may still write for a moment. The server is down only when they have exited.
             await leftovers.WaitForBackendsAsync(cancellationToken);
         }
 
@@ -126,7 +126,7 @@ internal sealed class PostmasterProcess(
         var postmaster = tracker.Find();
         if (postmaster is not null)
         {
-            // Not for the remains of one that died by itself: until its poolers are paused they are not to be refused.
+            // The sockets of a crashed postmaster stay held, because its poolers must not be refused until they are paused.
             LetGoOfListeners();
         }
 
@@ -183,17 +183,16 @@ internal sealed class PostmasterProcess(
                 }
                 catch (PostgresException e) when (e.SqlState != PostgresErrorCodes.CannotConnectNow)
                 {
-                    // A wrong password or a missing database does not get better by waiting.
+                    // A retry cannot fix a wrong password or a missing database.
                     throw server.Unavailable("started, but refused the agent's connection", e);
                 }
                 catch (Exception e) when (e is NpgsqlException or TimeoutException)
                 {
-                    // It says ready a moment before it answers, and on a busy machine an answer takes its time: the caller's token is the
-                    // budget.
+                    // The server reports ready just before it responds, and a busy host is slow. Retry until the caller cancels.
                 }
             }
 
-            // Recovery may take hours, and then a tenth of a second does not count.
+            // Poll less often during a long recovery, which may take hours.
             await (server.Time.GetElapsedTime(began) < TimeSpan.FromSeconds(10)
                 ? server.PollDelayAsync(cancellationToken)
                 : Task.Delay(TimeSpan.FromMilliseconds(100), server.Time, cancellationToken));
@@ -243,18 +242,17 @@ internal sealed class PostmasterProcess(
                 Account = server.Owner,
                 WorkingDirectory = "/",
 
-                // An agent may run ahead of others (Nice= of its unit), so that it is not slow when they keep the machine busy; its server
-                // may not.
+                // The agent may have a raised priority (Nice= in its unit) to stay responsive under load. The server must not inherit it.
                 Niceness = -Math.Min(0, ProcessStat.Read(System.Environment.ProcessId)?.Niceness ?? 0),
 
-                // PostgreSQL would tell systemd of its own starts and stops in this service's name.
+                // PostgreSQL would report its own starts and stops to systemd as those of this service.
                 Environment = new Dictionary<string, string?> { ["NOTIFY_SOCKET"] = null },
             },
             server.Options.LogFile, cancellationToken);
         var pid = process.Id;
         var exit = process.WaitForExitAsync(CancellationToken.None);
 
-        // Disposed only when it has ended: before that the runtime would forget to tell those who wait.
+        // Dispose only after the exit. Otherwise the runtime would not notify the waiters.
         _ = exit.ContinueWith(_ => process.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
         var identity = ProcessIdentity.Find(pid) ?? throw DiedStarting(pid);
         tracker.Remember(identity, exit);
@@ -289,7 +287,7 @@ internal sealed class PostmasterProcess(
 
     private PgClusterException DiedStarting(int pid)
     {
-        // An error goes to callers and into etcd, and a log has the statements of clients.
+        // The log may contain clients' statements, so it must not be part of an error, which reaches callers and etcd.
         var log = LogTail.Read(server.Options.LogFile, _logOffset);
         PostgresLog.DiedStarting(server.Logger, server.Options.NodeName, log);
         var why = StartFailure.Find(log);

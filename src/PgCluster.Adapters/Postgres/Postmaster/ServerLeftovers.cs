@@ -9,8 +9,8 @@ internal sealed class ServerLeftovers(ServerInstance server, PostmasterTracker t
     private static readonly TimeSpan LeftoverPoll = TimeSpan.FromMilliseconds(10);
 
     /// <summary>
-    /// A postmaster that was killed leaves a file that PostgreSQL believes in as long as any process has that number, its own zombie
-    /// included, and backends that hold the shared memory for a moment longer. Waits for both, because a start before that fails.
+    /// Waits for two leftovers of a killed postmaster that would make a start fail. PostgreSQL honors postmaster.pid while any process has
+    /// that pid, even a zombie. The backends also stay attached to the shared memory for a moment.
     /// </summary>
     internal async Task ClearAsync(CancellationToken cancellationToken)
     {
@@ -24,8 +24,8 @@ internal sealed class ServerLeftovers(ServerInstance server, PostmasterTracker t
         {
             if (!stat.IsZombie)
             {
-                // Not one of this data directory, or it would have been found: after a restart of the machine or container numbers repeat.
-                // Should backends be left all the same, PostgreSQL sees them by the shared memory they are attached to.
+                // The pid was reused, as after a reboot: a postmaster of this data directory would have been found. PostgreSQL still
+                // detects any remaining backends by their shared memory.
                 PostgresLog.StalePidFile(server.Logger, server.Options.NodeName, file.Pid);
                 File.Delete(server.InData(PostmasterFile.FileName));
                 break;

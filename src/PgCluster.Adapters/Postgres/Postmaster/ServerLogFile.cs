@@ -31,7 +31,7 @@ internal static class ServerLogFile
         return Candidates(cluster, node).FirstOrDefault(file => output is not null && Posix.IsSameFile(file, output)) ?? Of(cluster, node);
     }
 
-    /// <summary>Every file that it may be, for a caller that does not have the rights of the server's user.</summary>
+    /// <summary>All possible log files, for a caller that lacks the privileges of the server's user.</summary>
     internal static IEnumerable<string> Candidates(string cluster, NodeConfig node) => node.LogFile.Length > 0 ? [node.LogFile]
         : new[] { Rotated(cluster, node, "/"), Outside(node.DataDirectory) }.OfType<string>();
 

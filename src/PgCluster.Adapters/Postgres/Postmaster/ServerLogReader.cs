@@ -16,7 +16,7 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
     private const int MostBytes = 16 << 20;
     private const int Longest = 400;
 
-    /// <summary>What the caller should know about the lines that were read.</summary>
+    /// <summary>Notes for the caller about the lines that were read.</summary>
     public HashSet<string> Notes { get; } = [];
 
     /// <summary>A message up to where a secret could begin.</summary>
@@ -33,7 +33,7 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
         {
             try
             {
-                // The server's user chose that path, and is not to have root read for it.
+                // The server's user controls that path, so it must not be read with root's privileges.
                 using var rights = FileSystemIdentity.Of(file == logFile ? null : OsAccount.ToActAs(dataDirectory));
                 foreach (var line in Read(file, since).Where(line => line.Time >= since && line.Time <= until))
                 {

@@ -13,7 +13,7 @@ internal static class ShutdownCheckpoint
     // A healthy archiver with nothing but the last segment left is usually done by then.
     private static readonly TimeSpan ArchiverGrace = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Waits until a primary that shuts down has written it, or else until the postmaster has ended.</summary>
+    /// <summary>Waits until the primary has written its shutdown checkpoint, or the postmaster has exited.</summary>
     internal static async Task WaitAsync(
         ProcessIdentity postmaster, string dataDirectory, Func<string> findBinDirectory, TimeProvider time,
         CancellationToken cancellationToken)
@@ -50,7 +50,7 @@ internal static class ShutdownCheckpoint
             ? $"{ProcessTree.IoOf(checkpointer.Pid)}{(ProcessStat.Read(checkpointer.Pid) is { State: 'D' } ? time.GetTimestamp() : 0)}"
             : null;
 
-    /// <summary>By its title, "postgres: [cluster_name: ]TYPE …": a server that shuts down answers no query.</summary>
+    /// <summary>Searches by process title, "postgres: [cluster_name: ]TYPE …", because a stopping server accepts no queries.</summary>
     private static ProcessIdentity? Find(ProcessIdentity postmaster, string type) =>
         ProcessTree.ChildrenTitled(postmaster.Pid, type) is [var child, ..] ? child : null;
 
@@ -67,7 +67,7 @@ internal static class ShutdownCheckpoint
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
         {
-            // The end of the postmaster says the same.
+            // The caller also waits for the postmaster's exit.
             return null;
         }
     }

@@ -1,20 +1,18 @@
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Why a server ended while it was starting, in its own words.</summary>
+/// <summary>Finds the cause of a failed start in the server log.</summary>
 internal static class StartFailure
 {
     private const string Fatal = "FATAL:";
     private const string Detail = "DETAIL:";
 
-    // The lines before say what is wrong in it.
+    // The preceding lines describe the errors in the file.
     private const string BadFile = "configuration file";
 
-    // What clients are told meanwhile.
+    // The error that clients get during startup.
     private const string NotYet = "the database system is";
 
-    /// <summary>
-    /// The message that ended it, with its detail; null when the text has none: it may be written elsewhere, or in another language.
-    /// </summary>
+    /// <summary>The fatal message with its detail; null if none is found, as with another log destination or language.</summary>
     /// <param name="log">The end of the server's log.</param>
     internal static string? Find(string log)
     {

@@ -5,7 +5,7 @@ namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Checks the files that a starting server needs after the point at which postgres -C exits.</summary>
 /// <param name="read">Returns a setting as the next start would have it.</param>
-/// <param name="findLibraryDirectory">Returns what $libdir stands for.</param>
+/// <param name="findLibraryDirectory">Returns the value of $libdir.</param>
 internal sealed class StartPrerequisites(
     string dataDirectory, OsAccount? owner, Func<string, Task<string>> read, Func<Task<string>> findLibraryDirectory)
 {

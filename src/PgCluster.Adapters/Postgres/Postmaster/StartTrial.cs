@@ -79,7 +79,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
                 var next = name == "config_file" ? MainFile : await ReadValueAsync(name, cancellationToken);
                 if (name is not ("data_directory" or "config_file" or "hba_file"))
                 {
-                    // Not the values: they may hold a password.
+                    // The message omits the values, which may contain a password.
                     differences.AddRange(
                         next == now
                             ? []

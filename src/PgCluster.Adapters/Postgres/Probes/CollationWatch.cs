@@ -1,12 +1,12 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Which databases this host sorts otherwise than the one they were built on. Their files came by replication, their order comes from the
-/// operating system here. It changes with a release of the system, so it is asked now and then only.
+/// Finds the databases whose collation version differs from that of this host's operating system, as it can on a standby. The version
+/// changes only with a system upgrade, so it is checked infrequently.
 /// </summary>
 internal sealed class CollationWatch(TimeProvider time)
 {
-    // What pg_database has from PostgreSQL 15 on.
+    // pg_database has collation versions from PostgreSQL 15 on.
     private const int FirstVersion = 15;
 
     private const string Sql =
@@ -18,8 +18,8 @@ internal sealed class CollationWatch(TimeProvider time)
     private long _askedAt;
     private int _postmaster;
 
-    /// <summary>The databases; none before PostgreSQL 15, which does not know.</summary>
-    /// <param name="postmaster">Its process: another one may run with other libraries.</param>
+    /// <summary>The affected databases; always empty before PostgreSQL 15.</summary>
+    /// <param name="postmaster">The postmaster's pid. A new postmaster may have loaded other libraries.</param>
     /// <param name="ask">Runs a statement.</param>
     internal async Task<IReadOnlyList<string>> ReadAsync(int postmaster, string dataDirectory, Func<string, Task<string?>> ask)
     {

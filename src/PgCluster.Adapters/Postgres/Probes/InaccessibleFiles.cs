@@ -3,8 +3,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Finds what an operator has put into a data directory with the wrong owner or mode. A base backup reads every file, and pg_rewind also
-/// overwrites it. PostgreSQL's own directories are skipped, because they can hold millions of files.
+/// Finds files in a data directory that have the wrong owner or mode. A base backup reads every file, and pg_rewind also overwrites it.
+/// PostgreSQL's own directories are skipped, because they can hold millions of files.
 /// </summary>
 internal static class InaccessibleFiles
 {

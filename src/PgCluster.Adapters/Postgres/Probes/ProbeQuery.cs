@@ -3,12 +3,12 @@ using System.Text.Json;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Everything an agent wants to know of a running server, in one statement and one answer.</summary>
+/// <summary>Reads the status of a running server in one statement.</summary>
 internal static class ProbeQuery
 {
-    // A whole row becomes JSON where a column came with a later version (pg_replication_slots, 17): naming it would fail before. Failover
-    // is how a primary marks a slot that its standbys copy; synced is how a standby marks its copy. While a standby streams its receiver
-    // says the timeline, and a long list of segments is not read.
+    // Rows of pg_replication_slots are converted to JSON whole, because naming a column of version 17 would fail on earlier versions. The
+    // column failover marks a slot that standbys synchronize, and synced marks a standby's copy. The timeline of a streaming standby comes
+    // from its WAL receiver, which avoids listing the segments.
     internal const string Sql = $"""
         SELECT json_build_object(
           'recovery', r.recovery,
@@ -53,7 +53,7 @@ internal static class ProbeQuery
         FROM (SELECT pg_is_in_recovery() AS recovery) r LEFT JOIN pg_stat_wal_receiver w ON true
         """;
 
-    // A view of its own, because only a superuser may name it: what was taken out of the files goes back to its default.
+    // A separate statement, because pg_file_settings requires a superuser. A setting removed from the files reverts to its default.
     internal const string PendingSql = """
         SELECT json_object_agg(s.name, coalesce(f.setting, s.boot_val))::text
         FROM pg_settings s LEFT JOIN LATERAL
@@ -61,7 +61,7 @@ internal static class ProbeQuery
         WHERE s.pending_restart
         """;
 
-    /// <summary>Adds to the settings that wait for a restart what <see cref="PendingSql"/> says of them.</summary>
+    /// <summary>Adds the values from <see cref="PendingSql"/> to the settings that are pending a restart.</summary>
     internal static PostgresStatus WithPending(PostgresStatus status, string? json)
     {
         if (json is null)
@@ -81,7 +81,7 @@ internal static class ProbeQuery
         };
     }
 
-    /// <summary>Adds to a standby that does not stream what it has received before it was started.</summary>
+    /// <summary>For a standby that is not streaming, adds the WAL that it received before its last start.</summary>
     internal static PostgresStatus WithUnreplayed(
         PostgresStatus status, string json, UnreplayedWal wal, CancellationToken cancellationToken)
     {
@@ -155,7 +155,7 @@ internal static class ProbeQuery
         var streaming = receiverStatus == "streaming";
         var timeline = streaming ? receiver!.Value.GetProperty("timeline").GetInt32() : root.GetProperty("timeline").GetInt32();
 
-        // After a restart a receiver begins at the start of a segment, behind what has been replayed already.
+        // After a restart, the WAL receiver begins at the start of a segment, before the replay position.
         var position = received is { } r && (replayed is not { } p || r > p) ? received : replayed;
         var upstream = streaming && receiver!.Value.GetProperty("host").GetString() is { } host
             ? string.Create(CultureInfo.InvariantCulture, $"{host}:{receiver.Value.GetProperty("port").GetInt32()}")

@@ -14,7 +14,7 @@ internal sealed class ProgramWatch(TimeProvider time)
     /// Null while the running program is the installed one. Never waits: the new version is unknown until it has been read.
     /// </summary>
     /// <param name="running">server_version.</param>
-    /// <param name="owner">Who runs the new program; null for this process's own user.</param>
+    /// <param name="owner">The user that runs the new program; null for this process's own user.</param>
     internal PendingSetting? Read(int postmaster, string? running, OsAccount? owner)
     {
         var link = ProgramOf(postmaster);

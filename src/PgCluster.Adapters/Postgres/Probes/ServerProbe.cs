@@ -8,8 +8,8 @@ using PgCluster.Adapters.Settings;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Asks the servers of a cluster themselves, as the role and in the database that its agents use. The password, where one is needed, is
-/// looked up as libpq does it: postgres.password_file, PGPASSWORD, PGPASSFILE, ~/.pgpass.
+/// Queries a cluster's servers directly, with the agents' role and database. The password is looked up as in libpq: postgres.password_file,
+/// PGPASSWORD, PGPASSFILE,  /.pgpass.
 /// </summary>
 internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : IServerProbe
 {
@@ -26,7 +26,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
           (SELECT setting FROM pg_settings WHERE name = 'max_standby_streaming_delay'), current_setting('full_page_writes'))
         """;
 
-    // What the files say counts from the next start on, and only a superuser may read that.
+    // The values in the files apply from the next start. Only a superuser may read them.
     private const string RecoveryTargetsSql = """
         SELECT string_agg(format('%s = %L%s', s.name, coalesce(nullif(s.setting, ''), f.setting), ' in ' || f.place), E'\n' ORDER BY s.name)
         FROM pg_settings s LEFT JOIN LATERAL
@@ -83,7 +83,6 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
         }
     }
 
-    /// <summary>Closes every connection.</summary>
     public async ValueTask DisposeAsync()
     {
         foreach (var server in _servers.Values.Where(s => s.IsValueCreated))
@@ -106,14 +105,14 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
 
     private static bool IsSilence(Exception e) => e is NpgsqlException or TimeoutException or SocketException or IOException;
 
-    /// <summary>True when asking again from here cannot help: the login, its database or its password.</summary>
+    /// <summary>True when the role, database or password was refused, so that a retry from this host cannot help.</summary>
     internal static bool IsRefusal(Exception e) => e switch
     {
         // The database does not allow connections.
         PostgresException { SqlState: PostgresErrorCodes.ObjectNotInPrerequisiteState, InvariantSeverity: "FATAL" } => true,
         PostgresException { SqlState: [.. var group, _, _, _] } => group is "28" or "3D" or "42",
 
-        // What the driver finds by itself, without a fault of the network below: no password for a server that wants one.
+        // An error of the driver without a network cause, such as a missing password.
         NpgsqlException { InnerException: null, IsTransient: false } => true,
         _ => false,
     };

@@ -62,8 +62,8 @@ internal sealed class ServerStatusReader(
 
             if (status.State == NodeState.NotStreaming)
             {
-                // Up to 15 a postmaster may go to sleep, for up to a minute, right after it was asked for a WAL receiver. Any signal wakes
-                // it, and this one means nothing to it without a message.
+                // Up to version 15, the postmaster may sleep for up to a minute just after a request for a WAL receiver. Any signal wakes
+                // it, and SIGUSR1 alone has no other effect.
                 postmaster.Signal(UnixSignal.User1);
                 status = ProbeQuery.WithUnreplayed(status, json!, unreplayed, cancellationToken);
             }
@@ -85,7 +85,7 @@ internal sealed class ServerStatusReader(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // Not by its replay alone: an election would take what it has acknowledged for lost.
+            // Do not report only the replay position. An election would consider acknowledged commits lost.
             throw server.Unavailable("could not determine the end of its WAL", e);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or JsonException && !cancellationToken.IsCancellationRequested)

@@ -3,20 +3,18 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// A directory with files of a server: its data directory, its WAL on another disk, or a tablespace. A new copy comes in by renames, which
-/// do not leave a file system, so each place gets its own part of the copy: beside it where the directory itself can be renamed, else
-/// inside.
+/// A server's data directory, separate WAL directory or tablespace. A base backup is installed by renames, which cannot cross file systems,
+/// so each location stages its own part. That part is beside the directory if the directory can be renamed, otherwise inside.
 /// </summary>
-/// <param name="Location">The directory.</param>
 /// <param name="Link">Its name in the data directory; empty for the data directory itself.</param>
-/// <param name="Stays">True where the directory stays, and what is in it is replaced.</param>
+/// <param name="Stays">True when the content is replaced, instead of the directory itself.</param>
 internal sealed record BackupLocation(string Location, string Link, bool Stays = true)
 {
     internal const string Wal = "pg_wal";
     internal const string Tablespaces = "pg_tblspc";
     internal const string LostAndFound = "lost+found";
 
-    // Backups and rewinds of other nodes leave out whatever has such a name.
+    // Backups and rewinds skip names with this prefix.
     private const string Inside = "pgsql_tmp.";
 
     /// <summary>Separates a restored copy from a base backup, which may be taken at the same time.</summary>
@@ -24,13 +22,13 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
 
     internal string Work => Named(WorkName);
 
-    /// <summary>Its part of the new copy, until that is put in place.</summary>
+    /// <summary>The new files, until they are installed.</summary>
     internal string Copy => Path.Combine(Work, IsReversed ? "old" : "data");
 
-    /// <summary>What was replaced, until the new server runs.</summary>
+    /// <summary>The replaced files, until the new server runs.</summary>
     internal string Old => Path.Combine(Work, IsReversed ? "data" : "old");
 
-    /// <summary>True to put back what was replaced.</summary>
+    /// <summary>True to restore the replaced files.</summary>
     internal bool IsReversed { get; init; }
 
     internal bool IsEmpty =>
@@ -44,15 +42,14 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
         var renamed = new BackupLocation(data, "", Stays: false);
         var inPlace = renamed with { Stays = true };
 
-        // A base backup that was interrupted is found where it began, whatever has become of the parent's permissions.
+        // An interrupted base backup keeps its location, even if the parent's permissions have changed.
         return MountPoints.Within(data).Count > 0 || Directory.Exists(inPlace.Work)
             || (Directory.Exists(data) && !Directory.Exists(renamed.Work) && !new OutsideFiles(data).ParentIsWritable) ? inPlace : renamed;
     }
 
-    /// <summary>All places of a node, the data directory first.</summary>
-    /// <param name="dataDirectory">Its data directory.</param>
+    /// <summary>All locations of a node, the data directory first.</summary>
     /// <param name="tablespaces">
-    /// Those of its upstream, which lie at the same paths here unless the node has them elsewhere; null for those that the node has.
+    /// The upstream's tablespaces, which get the same paths here unless the node has them elsewhere; null for the node's own.
     /// </param>
     internal static List<BackupLocation> Find(string dataDirectory, IReadOnlyList<BackupLocation>? tablespaces = null)
     {
@@ -71,7 +68,7 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
             : null;
     }
 
-    /// <summary>The names in a directory, without what is the file system's or a copy's own.</summary>
+    /// <summary>The names in a directory, without lost+found, the work directories and a mounted pg_wal.</summary>
     internal static IEnumerable<string> Content(string directory) => new DirectoryInfo(directory).EnumerateFileSystemInfos()
         .Where(entry => entry.Name != LostAndFound && !entry.Name.StartsWith(Inside, StringComparison.Ordinal)
             && !(entry.Name == Wal && MountPoints.Contains(entry.FullName)))
@@ -83,10 +80,10 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
             ? Content(Location).Where(name => name.StartsWith($"PG_{major}_", StringComparison.Ordinal))
             : [];
 
-    /// <summary>A path on its file system that the server does not look at.</summary>
+    /// <summary>A path on the same file system that the server ignores.</summary>
     internal string Named(string name) => Stays ? Path.Combine(Location, Inside + name) : $"{Location}.{name}";
 
-    /// <summary>The renames that take the old files away, pg_control first.</summary>
+    /// <summary>The renames that move the old files out, pg_control first.</summary>
     /// <param name="major">The version of the old files, which the copy may not have.</param>
     internal IEnumerable<Rename> Out(string old, int? major = null) =>
         !Stays ? Directory.Exists(Location) ? [new Rename(Location, old)] : []
@@ -94,7 +91,7 @@ internal sealed record BackupLocation(string Location, string Link, bool Stays =
             .OrderBy(name => name != "global")
             .Select(name => new Rename(Path.Combine(Location, name), Path.Combine(old, name)));
 
-    /// <summary>The renames that bring the copy in, pg_control last.</summary>
+    /// <summary>The renames that move the new files in, pg_control last.</summary>
     internal IEnumerable<Rename> In() => !Stays ? [new Rename(Copy, Location)]
         : Content(Copy).OrderBy(name => name == "global")
             .Select(name => new Rename(Path.Combine(Copy, name), Path.Combine(Location, name)));

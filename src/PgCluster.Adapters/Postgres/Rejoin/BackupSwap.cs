@@ -3,8 +3,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// The renames that put a copy in place, all or none. The first takes pg_control away and the last brings the new one, so no server starts
-/// on a mix of both. They are written down before, so that the next agent can take back what one left half done.
+/// Installs new files by renames, all or none. The first removes pg_control and the last installs the new one, so no server starts on a mix
+/// of old and new files. A journal lets the next agent revert an interrupted swap.
 /// </summary>
 internal sealed class BackupSwap(BackupLocation data, OsAccount? owner)
 {
@@ -46,10 +46,10 @@ internal sealed class BackupSwap(BackupLocation data, OsAccount? owner)
             Journal, string.Join('\0', renames.Select(rename => $"{rename.From}\0{rename.To}")),
             UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
 
-    /// <summary>Puts the old files back where a swap was cut short. May be cut short itself.</summary>
+    /// <summary>Restores the old files after an interrupted swap. It is safe to interrupt.</summary>
     internal void TakeBack()
     {
-        // The first release wrote nothing down, and had one rename to take back.
+        // The first release wrote no journal, and has only one rename to revert.
         var renames = IsCutShort
             ? DurableFile.ReadOrEmpty(Journal, owner).Split('\0').Chunk(2).Select(pair => new Rename(pair[0], pair[1]))
             : [new Rename(data.Location, data.Old)];
@@ -63,8 +63,7 @@ internal sealed class BackupSwap(BackupLocation data, OsAccount? owner)
 
     private void Move(string from, string to)
     {
-        // The server's user can write the journal. Root's own rights are for the data directory alone, which may lie in a directory of
-        // root's.
+        // The server's user can write the journal. Use root's privileges only for the data directory, whose parent may belong to root.
         using var rights = IsDataDirectory(from) && IsDataDirectory(to)
             ? FileSystemIdentity.At(data.Location, owner)
             : FileSystemIdentity.Of(owner);
@@ -78,5 +77,4 @@ internal sealed class BackupSwap(BackupLocation data, OsAccount? owner)
             || (path.StartsWith(data.Named(""), StringComparison.Ordinal) && path.IndexOf('/', data.Location.Length) < 0));
 }
 
-/// <summary>A file, link or directory is to get another name on its file system.</summary>
 internal sealed record Rename(string From, string To);

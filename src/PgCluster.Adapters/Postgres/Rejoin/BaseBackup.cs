@@ -4,8 +4,8 @@ using PgCluster.Adapters.Backups;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// A new copy of the upstream. The node's old files stay as they are until it is complete: <see cref="BackupLocation"/> says where it lies
-/// meanwhile, <see cref="BackupSwap"/> puts it in place.
+/// A base backup of the upstream. The node's old files are unchanged until it is complete. It is staged in each
+/// <see cref="BackupLocation"/>, and installed by <see cref="BackupSwap"/>.
 /// </summary>
 internal sealed class BaseBackup(
     string dataDirectory, RewindWork rewind, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
@@ -18,10 +18,10 @@ internal sealed class BaseBackup(
     /// <summary>True when the copy was restored from the backup repository, and so needs WAL from the archive.</summary>
     internal bool IsFromRepository { get; private set; }
 
-    /// <summary>Where the node's own configuration lies while it is copied.</summary>
+    /// <summary>The directory that holds the node's own configuration during the base backup.</summary>
     internal static string OwnFiles(BackupLocation data) => Path.Combine(data.Work, "own");
 
-    /// <summary>Removes what was replaced and not kept, and whatever earlier tries left.</summary>
+    /// <summary>Removes the replaced files that are not kept, and the leftovers of earlier attempts.</summary>
     internal static void RemoveLeftovers(IEnumerable<BackupLocation> places)
     {
         foreach (var work in places.Select(place => place.Work).Where(Directory.Exists))
@@ -49,7 +49,7 @@ internal sealed class BaseBackup(
         {
             _places.ForEach(place => PrivateDirectory.Create(place.Work, owner));
 
-            // Before the copy: whatever is wrong with one of these files costs no copy then.
+            // First, so that an error in these files does not waste a base backup.
             var own = SaveOwnFiles();
             IsFromRepository = repository is not null && await repository.TryRestoreAsync(link, _places, progress, cancellationToken);
             if (!IsFromRepository)
@@ -68,7 +68,7 @@ internal sealed class BaseBackup(
         }
         catch
         {
-            // A disk that is full of half a clone helps nobody.
+            // Free the space of the incomplete base backup.
             RemoveLeftovers(_places);
             throw;
         }
@@ -104,7 +104,7 @@ internal sealed class BaseBackup(
         return kept;
     }
 
-    /// <summary>Where the node's own configuration lies meanwhile; null when it has none.</summary>
+    /// <summary>Saves the node's own configuration, and returns its directory; null when the node has none.</summary>
     private string? SaveOwnFiles()
     {
         if (rewind.Phase != RewindPhase.None)

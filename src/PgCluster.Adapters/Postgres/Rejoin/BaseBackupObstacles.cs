@@ -13,7 +13,7 @@ internal sealed class BaseBackupObstacles(ServerInstance server)
     /// <summary>The result of the last <see cref="FindConfigurationObstacleAsync"/>.</summary>
     internal bool HasConfigurationObstacle => _hasConfigurationObstacle;
 
-    /// <summary>For every probe, which has to be cheap and must not fail by it.</summary>
+    /// <summary>Called for every probe, so it must be cheap and must not throw.</summary>
     internal string? KnownCopyObstacle(ProcessIdentity postmaster)
     {
         if (_copyObstacle.Postmaster != postmaster || server.Time.GetElapsedTime(_copyObstacle.At) > BetweenLooksAtDisks)

@@ -2,14 +2,14 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Why a node cannot be copied anew by its agent; null for nothing. Asked before anything is stopped.</summary>
+/// <summary>Finds why the agent cannot reinitialize a node; null if it can. Checked before anything is stopped.</summary>
 internal static class CopyObstacle
 {
     internal const string Unreadable =
         "PostgreSQL cannot read lost+found in its data directory, so pg_basebackup and pg_rewind would fail; "
             + "chown that directory to the PostgreSQL user";
 
-    /// <summary>What a node knows by itself, against a copy to it or from it.</summary>
+    /// <summary>A local obstacle to a base backup to or from this node.</summary>
     internal static string? OfNode(string dataDirectory)
     {
         var lost = Path.Combine(dataDirectory, BackupLocation.LostAndFound);
@@ -18,7 +18,7 @@ internal static class CopyObstacle
             : Of(BackupLocation.Find(dataDirectory));
     }
 
-    /// <summary>What stands against a copy to these places, of which the data directory is the first.</summary>
+    /// <summary>An obstacle to a base backup into these locations. The data directory must be first.</summary>
     internal static string? Of(IReadOnlyList<BackupLocation> places) => places
         .Select(place => MountPoints.FindMissing(place.Location) is { } missing
             ? $"the file system '{missing}' is not mounted, and the base backup would be written under its mount point; mount it first"

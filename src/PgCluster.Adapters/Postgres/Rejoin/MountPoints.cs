@@ -2,16 +2,15 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Where file systems are mounted.</summary>
 internal static class MountPoints
 {
     private const string Table = "/proc/self/mountinfo";
 
-    /// <summary>True when a directory is the root of a file system; false as well where that cannot be found out.</summary>
+    /// <summary>True when a directory is a mount point; false if that cannot be determined.</summary>
     internal static bool Contains(string path) =>
         new FileInfo(path).LinkTarget is null && Mounted().Contains(Escape(RealPath.Of(path)));
 
-    /// <summary>The mount points in a directory, relative to it; the directory itself is the empty one.</summary>
+    /// <summary>The mount points in a directory, as relative paths. The directory itself is the empty string.</summary>
     internal static List<string> Within(string directory)
     {
         var prefix = Escape(RealPath.Of(directory)) + "/";
@@ -23,10 +22,9 @@ internal static class MountPoints
     }
 
     /// <summary>
-    /// The file system that a path is to be on and that is not mounted yet: what is written there would lie below it. Null when there is
-    /// none.
+    /// The unmounted file system that should contain a path; null if there is none. Mounting it would hide the files written there.
     /// </summary>
-    /// <param name="plan">What is mounted at each boot.</param>
+    /// <param name="plan">The table of the file systems that are mounted at boot.</param>
     internal static string? FindMissing(string path, string plan = "/etc/fstab")
     {
         if (!File.Exists(plan) || !File.Exists(Table))
@@ -49,7 +47,7 @@ internal static class MountPoints
             .ToHashSet(StringComparer.Ordinal)
         : [];
 
-    /// <summary>As both tables have it: blanks written as octal numbers.</summary>
+    /// <summary>mountinfo and fstab write whitespace as octal escapes.</summary>
     private static string Escape(string path) =>
         path.Replace("\\", "\\134", StringComparison.Ordinal).Replace(" ", "\\040", StringComparison.Ordinal)
             .Replace("\t", "\\011", StringComparison.Ordinal).Replace("\n", "\\012", StringComparison.Ordinal);

@@ -3,12 +3,12 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// The files of a data directory that belong to the node and not to the data: its configuration, whatever that includes, certificates and
-/// keys. Both pg_rewind and a base backup bring the source's instead.
+/// The node-specific files of a data directory: configuration files and their includes, certificates and keys. pg_rewind and a base backup
+/// replace them with the source's.
 /// </summary>
 internal static class NodeFiles
 {
-    // A log that somebody writes into the data directory is no configuration.
+    // Excludes large files, such as a log in the data directory.
     private const long MaxBytes = 16 << 20;
     private const int MaxDepth = 10;
 
@@ -83,7 +83,7 @@ internal static class NodeFiles
         }
     }
 
-    /// <summary>Puts saved files into a data directory and takes away those beside them that came from elsewhere.</summary>
+    /// <summary>Restores the saved files to a data directory, and removes the node-specific files of the source.</summary>
     internal static void Restore(string saved, string dataDirectory, OsAccount? owner)
     {
         using var rights = FileSystemIdentity.Of(owner);

@@ -23,7 +23,7 @@ internal sealed class OutsideFiles(string dataDirectory, string home = "")
         : Owner is { } owner ? owner.Home
         : Environment.GetFolderPath(Environment.SpecialFolder.UserProfile);
 
-    /// <summary>One that exists is found at either place: an interrupted rewind must not be forgotten when permissions change.</summary>
+    /// <summary>Finds an existing file in either location, so that an interrupted rewind is still found after permissions change.</summary>
     internal string PathOf(string name)
     {
         var beside = $"{_data}.{name}";

@@ -5,8 +5,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// pg_rewind, made safe to repeat. It removes and overwrites the very WAL that it would need for a second try, so that is copied first; and
-/// a second try on a directory it had finished would take that for a crashed primary. Both are put back before it runs again.
+/// Runs pg_rewind so that it can be repeated. pg_rewind overwrites the WAL that a second attempt needs, and would treat a rewound directory
+/// as a crashed primary. The WAL and pg_control are therefore saved first, and restored before each further attempt.
 /// </summary>
 internal sealed class PgRewind(
     string dataDirectory, string binDirectory, string configFile, RewindWork work, UpstreamLink link, RejoinTools tools, OsAccount? owner,
@@ -27,15 +27,14 @@ internal sealed class PgRewind(
     private string SavedControl => Path.Combine(_work.Wal, "pg_control");
 
     /// <summary>
-    /// Rewinds. Afterwards the directory has the node's own files, and a <see cref="DeposedMark"/>; <see cref="RewindWork"/> still stands.
+    /// Rewinds, and leaves the node's own files and a <see cref="DeposedMark"/>. The <see cref="RewindWork"/> is not removed.
     /// </summary>
-    /// <returns>False when there was nothing to take back.</returns>
+    /// <returns>False when there was nothing to rewind.</returns>
     internal async Task<bool> RunAsync(Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         await tools.EndLeftoversAsync(cancellationToken);
 
-        // Up to 15 a source whose first checkpoint after its promotion is not done yet still says the old timeline: pg_rewind would find
-        // nothing to do.
+        // Up to version 15, a promoted source reports the old timeline until its first checkpoint, and pg_rewind would do nothing.
         await using (var connection = await link.OpenAsync(cancellationToken))
         {
             if (await PostgresConnection.ScalarAsync(connection, "SELECT pg_is_in_recovery()", cancellationToken) == "True")
@@ -61,8 +60,8 @@ internal sealed class PgRewind(
             _work.Enter(RewindPhase.Recovering, owner);
         }
 
-        // Cut short, it is no standby that can be started: its agent has to bring it back anew. Not before the phase stands there, or it
-        // would look like a primary that was shut down.
+        // After an interruption, the server is not a usable standby, and the agent must rejoin it again. The phase is recorded first, or
+        // the server would look like a stopped primary.
         _mark.Set();
 
         if (_work.Phase == RewindPhase.Recovering)
@@ -109,8 +108,8 @@ internal sealed class PgRewind(
                 .Select(name => Path.Combine(work.Wal, Path.GetFileName(name))).Where(File.Exists)];
     }
 
-    /// <summary>Takes the rewind's own directory away, and returns where the discarded WAL is kept.</summary>
-    /// <param name="keepCopy">True to keep all of it for ever; otherwise <paramref name="limited"/> keeps what fits.</param>
+    /// <summary>Removes the work directory, and returns where the discarded WAL is kept.</summary>
+    /// <param name="keepCopy">True to keep all of it indefinitely; otherwise <paramref name="limited"/> keeps as much as fits.</param>
     internal string? Finish(bool keepCopy, KeptWal limited)
     {
         string? kept = null;
@@ -145,8 +144,8 @@ internal sealed class PgRewind(
             return;
         }
 
-        // pg_rewind would do the same, but not for a crashed standby: a stand-alone server refuses to be one. Its WAL goes beyond the fork,
-        // and all of that is taken back right after.
+        // pg_rewind also runs crash recovery, but fails on a standby, which single-user mode rejects. The WAL that this writes is after the
+        // fork, so the rewind discards it.
         DurableFile.Delete(Path.Combine(dataDirectory, "standby.signal"));
         DurableFile.Delete(Path.Combine(dataDirectory, "recovery.signal"));
         try
@@ -219,7 +218,7 @@ internal sealed class PgRewind(
         }
     }
 
-    /// <summary>What an earlier try copied is of no use where the timeline it came from was given up: a clone is.</summary>
+    /// <summary>Requires a base backup if an earlier attempt copied files from a timeline that has since been abandoned.</summary>
     private async Task RefuseAnotherSourceAsync(CancellationToken cancellationToken)
     {
         var saved = await File.ReadAllTextAsync(SourceFile, cancellationToken);
@@ -233,7 +232,7 @@ internal sealed class PgRewind(
         }
     }
 
-    /// <summary>A line of timelines as text; that of a descendant begins with it.</summary>
+    /// <summary>A timeline history as text, which is a prefix of the text of each descendant.</summary>
     private static string Line(TimelineHistory history) =>
         string.Concat(history.Switches.Select(ended => Text($"{ended.Timeline}<{ended.Lsn}>"))) + Text($"{history.Timeline}<");
 
@@ -246,11 +245,11 @@ internal sealed class PgRewind(
             PrivateDirectory.CopyFile(saved, Path.Combine(dataDirectory, "pg_wal", Path.GetFileName(saved)), owner);
         }
 
-        // Written by an earlier try, it would send recovery to where the source was then.
+        // The backup_label of an earlier attempt has an outdated position of the source.
         File.Delete(Path.Combine(dataDirectory, "backup_label"));
         PrivateDirectory.CopyFile(SavedControl, ControlPath, owner);
 
-        // The data directory's own configuration decides what pg_rewind runs with.
+        // pg_rewind reads the configuration in the data directory.
         NodeFiles.Restore(_work.OwnFiles, dataDirectory, owner);
     }
 
@@ -258,7 +257,7 @@ internal sealed class PgRewind(
     {
         var (source, environment) = link.SuperuserArguments("pgcluster-rewind");
 
-        // It learned to look for the configuration elsewhere in version 15.
+        // pg_rewind supports a configuration file outside the data directory from version 15 on.
         var canAsk = _configFile.Length == 0 || PostgresBinaries.ReadMajor(dataDirectory) >= 15;
         string[] archive = canAsk && await tools.HasRestoreCommandAsync(_serverArguments, cancellationToken)
             ? ["--restore-target-wal", .. _configFile]
@@ -269,7 +268,7 @@ internal sealed class PgRewind(
             environment, progress, cancellationToken);
     }
 
-    /// <summary>pg_rewind counts only what a standby has replayed; what it merely received stands in the way as well.</summary>
+    /// <summary>pg_rewind considers only a standby's replayed WAL. Diverged WAL that was only received must be removed too.</summary>
     private async Task CutReceivedAsync(CancellationToken cancellationToken)
     {
         var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken);

@@ -9,14 +9,14 @@ internal sealed class RejoinInspection(
 {
     internal async Task<RejoinSituation> RunAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        // In this order: what streams on meanwhile is not taken for ahead of its upstream.
+        // Inspect the node first, so that a streaming standby does not appear to be ahead of its upstream.
         var node = await InspectNodeAsync(cancellationToken);
         var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
         return await upstreamConfig.ReachAsync(upstream, async () =>
         {
             var from = await link.ReadAsync(cancellationToken);
 
-            // Half a swap says nothing of where the node's files lie: the copy asks again when it has taken that back.
+            // After an interrupted swap, the locations are unknown. The base backup checks again after reverting the swap.
             node = server.Swap().IsCutShort ? node
                 : node with
                 {
@@ -81,8 +81,8 @@ internal sealed class RejoinInspection(
         server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken);
 
     /// <summary>
-    /// What takes a while to find out, and is asked for only where it decides: a server that runs may have more on disk than it has
-    /// replayed, and an archive what its upstream has not.
+    /// Slow, so it is called only when it affects the decision. A running server may have unreplayed WAL on disk, and an archive may have
+    /// WAL that the upstream lacks.
     /// </summary>
     private async Task<Lsn?> FindNextWalAsync(RejoinNode node, CancellationToken cancellationToken) =>
         await HasRestoreCommandAsync(cancellationToken) ? null

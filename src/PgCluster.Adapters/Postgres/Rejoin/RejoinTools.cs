@@ -4,8 +4,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Runs PostgreSQL's programs on a data directory that is being made, rewound or cloned. They go on when the agent that started them dies,
-/// so each carries a mark, and the next agent ends it before it touches the directory.
+/// Runs PostgreSQL's programs to create, rewind or reinitialize a data directory. They outlive a killed agent, so each is marked with an
+/// environment variable, and the next agent kills them before it changes the directory.
 /// </summary>
 internal sealed class RejoinTools(string node, string dataDirectory, string binDirectory, OsAccount? owner, TimeProvider time)
 {
@@ -16,8 +16,8 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
     // For a program that changes nothing. Other loops run it during a rejoin, which must not kill it as a leftover.
     private static readonly Dictionary<string, string?> Unmarked = new() { [Mark] = null };
 
-    /// <summary>Runs one to its end; however long that takes, only the token bounds it.</summary>
-    /// <exception cref="PgClusterException">With its last lines when it fails.</exception>
+    /// <summary>Runs a program without a timeout.</summary>
+    /// <exception cref="PgClusterException">The program failed. The message includes its last lines.</exception>
     internal async Task<string> RunAsync(
         string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment,
         CancellationToken cancellationToken, string? input = null, Func<string, bool>? takeErrorLine = null)
@@ -70,19 +70,16 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
         });
 
     /// <summary>Whether the server can get WAL from an archive.</summary>
-    /// <param name="configuration">
-    /// postgres' arguments that name its configuration file, where that lies elsewhere than in the data directory.
-    /// </param>
+    /// <param name="configuration">The arguments of postgres that name a configuration file outside the data directory.</param>
     internal async Task<bool> HasRestoreCommandAsync(IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
         (await ReadSettingAsync("restore_command", configuration, cancellationToken)).Length > 0;
 
     /// <summary>A setting as the server would start with it.</summary>
-    /// <param name="name">The setting.</param>
     /// <param name="configuration">See <see cref="HasRestoreCommandAsync"/>.</param>
     internal async Task<string> ReadSettingAsync(string name, IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
         (await RunAsync("postgres", ["-D", dataDirectory, .. configuration, "-C", name], Unmarked, cancellationToken)).Trim();
 
-    /// <summary>Ends what an agent that died left running on this data directory.</summary>
+    /// <summary>Kills the programs that a previous agent left running on this data directory.</summary>
     internal Task EndLeftoversAsync(CancellationToken cancellationToken) => KillMarkedAsync(Mark, dataDirectory, time, cancellationToken);
 
     /// <summary>Kills every process that has this environment variable with this value.</summary>

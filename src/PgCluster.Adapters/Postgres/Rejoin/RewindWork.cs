@@ -3,8 +3,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What a rewind keeps outside the data directory until it has come to its end: how far it is, the node's own configuration, and the WAL it
-/// needs to be repeated. It cannot be inside: pg_rewind removes from there whatever the source does not have.
+/// The state of an unfinished rewind: its phase, the node's own configuration, and the WAL needed to repeat it. It is stored outside the
+/// data directory, where pg_rewind would remove it.
 /// </summary>
 internal sealed class RewindWork
 {
@@ -38,7 +38,7 @@ internal sealed class RewindWork
         {
             try
             {
-                // What cannot be read is taken for the worst: the directory is there because a rewind began.
+                // Assume the worst for an invalid file, because the directory proves that a rewind began.
                 return Enum.TryParse<RewindPhase>(File.ReadAllText(_phaseFile), out var phase) ? phase : RewindPhase.Rewinding;
             }
             catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException)
@@ -72,19 +72,19 @@ internal sealed class RewindWork
     }
 }
 
-/// <summary>How far a rewind of a data directory has come. In every phase but the first it must not be started.</summary>
+/// <summary>The progress of a rewind. The server may be started only in the first phase.</summary>
 internal enum RewindPhase
 {
     /// <summary>No rewind is under way.</summary>
     None = 0,
 
-    /// <summary>It is shut down in an orderly way first; nothing of the upstream is in it yet.</summary>
+    /// <summary>The server is being brought to a clean shutdown. Nothing has been copied from the upstream yet.</summary>
     Recovering,
 
-    /// <summary>pg_rewind may have written to it.</summary>
+    /// <summary>pg_rewind may have written to the data directory.</summary>
     Rewinding,
 
-    /// <summary>pg_rewind came to its end; the node's own configuration may be missing.</summary>
+    /// <summary>pg_rewind has finished. The node's own configuration may be missing.</summary>
     Rewound,
 
     /// <summary>A restore in place has taken the relation files. Only a base backup or a restore makes the node usable again.</summary>

@@ -3,13 +3,13 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Sessions that keep a standby from replaying: it waits for them for max_standby_streaming_delay, which may be for ever, and a promotion
-/// waits with it. They are ended as PostgreSQL does it after that time: a statement is cancelled, a transaction in which nothing runs goes
-/// with its session.
+/// Resolves recovery conflicts, which delay replay and promotion for max_standby_streaming_delay, possibly indefinitely. Like PostgreSQL
+/// after that delay, it cancels running statements and terminates sessions that are idle in a transaction.
 /// </summary>
 internal static class ReplayConflict
 {
-    // Of a lock it is known who holds it; of rows and pages only who may still see them. PostgreSQL 19 calls BufferPin BufferCleanup.
+    // A lock has known holders. For rows and pages, only the sessions that may still see them are known. PostgreSQL 19 renames BufferPin to
+    // BufferCleanup.
     private const string Sql = $"""
         WITH replay AS MATERIALIZED (
           SELECT pid, wait_event_type AS kind FROM pg_stat_activity
@@ -27,9 +27,10 @@ internal static class ReplayConflict
         FROM replay
         """;
 
-    /// <summary>Ends those that replay waits for now. Where it waits, and how many there were; null when it waits for nobody.</summary>
-    /// <param name="connection">To the standby.</param>
-    /// <param name="inVain">True when cancelling was not enough: a session that waits for its client to read does not hear of it.</param>
+    /// <summary>
+    /// Signals the sessions that block replay. Returns the replay position and their number; null if replay is not blocked.
+    /// </summary>
+    /// <param name="inVain">True to terminate them. A session that is blocked in writing to its client ignores a cancel request.</param>
     internal static async Task<(Lsn Replayed, int Ended)?> EndAsync(
         NpgsqlConnection connection, bool inVain, CancellationToken cancellationToken) =>
         (await PostgresConnection.ScalarAsync(

@@ -61,7 +61,7 @@ internal sealed class ReplicationSlots
         catch (PostgresException e)
             when (e.SqlState is PostgresErrorCodes.ObjectInUse or PostgresErrorCodes.UndefinedObject or PostgresErrorCodes.DuplicateObject)
         {
-            // Somebody streams through it by now, or was faster: the next call sees how it is.
+            // The slot became active, or another session changed it first. The next call reads its state again.
             return false;
         }
     }

@@ -10,7 +10,7 @@ internal sealed class ServerPromotion(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, RestoreCommandOverride restore, ServerArchive archive,
     StandbyRestart restart)
 {
-    // A promotion that nothing holds up is over by then.
+    // An unobstructed promotion finishes within this time.
     private static readonly TimeSpan BetweenConflicts = TimeSpan.FromMilliseconds(100);
 
     internal async Task<int> RunAsync(int leastTimeline, CancellationToken cancellationToken)
@@ -32,7 +32,7 @@ internal sealed class ServerPromotion(
                     await archive.InheritUnarchivedWalAsync(postmaster, connection, cancellationToken);
                     await SkipTimelinesAsync(postmaster, leastTimeline, cancellationToken);
 
-                    // The same two steps as pg_promote and pg_ctl, which then look ten times a second only.
+                    // The same two steps as in pg_promote and pg_ctl, but those poll only ten times a second.
                     var file = Path.Combine(server.Options.DataDirectory, "promote");
                     DurableFile.Replace(file, "", ServerInstance.PrivateFile, server.Owner, flush: false);
                     if (!postmaster.Signal(UnixSignal.User1))
@@ -85,8 +85,8 @@ internal sealed class ServerPromotion(
     }
 
     /// <summary>
-    /// Clients wait for the promotion: whoever only reads must not hold it up. Returns since when replay has waited at the same place; null
-    /// when it does not wait.
+    /// Stops the readers that delay the promotion, because clients are waiting. Returns the position at which replay is blocked, and since
+    /// when; null if it is not blocked.
     /// </summary>
     private async Task<(Lsn Replayed, long Since)?> EndConflictsAsync(
         NpgsqlConnection connection, (Lsn Replayed, long Since)? before, CancellationToken cancellationToken)

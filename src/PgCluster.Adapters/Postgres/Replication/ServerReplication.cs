@@ -59,7 +59,7 @@ internal sealed class ServerReplication(
         {
             await WriteDetachmentAsync(cancellationToken);
 
-            // Meanwhile, but before anybody is told: after a power cut it must not come back as a standby of the old upstream.
+            // Flush concurrently, but before returning, so that the standby does not follow the old upstream after a power failure.
             var synced = Task.Run(settings.Sync, CancellationToken.None);
             tracker.Find()?.Signal(UnixSignal.Hangup);
             var detached = new Dictionary<string, string> { ["primary_conninfo"] = "" };
@@ -104,7 +104,7 @@ internal sealed class ServerReplication(
                         throw server.Unavailable("is not replaying WAL: it is not a standby");
                     }
 
-                    // A record that begins at lsn has been replayed when the position is behind that point, not at it.
+                    // A record that begins at lsn has been replayed only when the position is past lsn.
                     if (replayed > lsn)
                     {
                         return replayed;
@@ -137,14 +137,13 @@ internal sealed class ServerReplication(
     }
 
     /// <summary><see cref="FollowAsync"/> without the start of a server that does not run.</summary>
-    /// <param name="upstream">Where it is to stream from.</param>
     internal async Task PrepareStandbyAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
         using var gate = await server.EnterGateAsync(cancellationToken);
         var running = tracker.Find();
 
-        // The file stays as long as the server is a standby and goes with its promotion.
+        // standby.signal exists until the server is promoted.
         if (running is { } primary && !server.IsStandbyOnDisk())
         {
             throw server.Unavailable(string.Create(

@@ -31,8 +31,8 @@ internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamC
 
     public async Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken)
     {
-        // Only the replication protocol has it, in a form that the driver does not speak. It waits for whoever uses the slot, who is sent
-        // away when it does.
+        // ALTER_REPLICATION_SLOT is a replication command that the driver does not support. It waits for the slot's consumer, which is then
+        // terminated.
         const string SendAway = $$"""
             SELECT pg_terminate_backend(s.active_pid)::text FROM pg_replication_slots s JOIN pg_stat_activity a ON a.pid = s.active_pid
             WHERE s.slot_name = '{0}' AND a.application_name <> '{{MarkingName}}'
@@ -74,7 +74,7 @@ internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamC
             return [];
         }
 
-        // One in use is no leftover: from PostgreSQL 16 on somebody may read from a standby.
+        // Active slots are kept, because from PostgreSQL 16 on a consumer may read from a standby.
         var names = (await File.ReadAllTextAsync(server.InData(FormerSlotsFile), cancellationToken))
             .Split('\n', StringSplitOptions.RemoveEmptyEntries);
         var dropped = names.Length == 0 ? null : await db.RunAsync(
@@ -88,7 +88,7 @@ internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamC
         return dropped?.Split(' ') ?? [];
     }
 
-    /// <summary>A primary becomes a standby: whoever read from its slots reads elsewhere from now on.</summary>
+    /// <summary>Records the slots of a primary that becomes a standby. Their consumers move to another server.</summary>
     internal void RememberSlots()
     {
         var slots = server.InData("pg_replslot");

@@ -23,7 +23,7 @@ internal sealed class SkippedTimelines(string dataDirectory, OsAccount? owner)
             written.Insert(0, TimelineHistory.FileName(skipped));
         }
 
-        // In rising order: after a crash in between, the next attempt must find the highest file missing.
+        // In ascending order, so that the next attempt after a crash finds the highest file missing.
         written.ForEach(name => DurableFile.Write(InWal(name), Text, ServerInstance.PrivateFile, owner));
         return written;
     }

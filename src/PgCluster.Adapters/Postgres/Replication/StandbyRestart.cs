@@ -9,7 +9,7 @@ namespace PgCluster.Adapters.Postgres;
 internal sealed class StandbyRestart(
     ServerInstance server, ServerSql db, ServerSettings settings, RestoreCommandOverride restore, PostmasterProcess process)
 {
-    // What a restart is estimated to cost, and so how long a running command is waited for instead.
+    // These estimate the duration of a restart, which limits the wait for a running restore_command.
     private const double ReplayBytesPerSecond = 32 << 20;
     private static readonly TimeSpan RestartTime = TimeSpan.FromSeconds(1);
 

@@ -1,15 +1,15 @@
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>What a standby of the cluster has in postgresql.auto.conf, whatever the files before it say.</summary>
+/// <summary>The settings in a standby's postgresql.auto.conf that override its other configuration files.</summary>
 internal static class StandbySettings
 {
-    /// <summary>Where a restore is to end. Only one of them may be set, so all are emptied together.</summary>
+    /// <summary>Only one recovery target may be set, so all are cleared together.</summary>
     private static readonly string[] Targets =
         ["recovery_target", "recovery_target_time", "recovery_target_xid", "recovery_target_lsn", "recovery_target_name"];
 
     /// <summary>
-    /// Takes away what is left of a restore: a standby would stop replaying there, or promote itself at its primary's next commit. Emptied
-    /// and not removed, because postgresql.conf may have it too; recovery_target_action means nothing without a target.
+    /// Clears the targets left by a restore, at which a standby would stop replay or promote itself. They are set to empty values, because
+    /// postgresql.conf may also set them. recovery_target_action has no effect without a target.
     /// </summary>
     /// <returns>False when nothing had to be changed.</returns>
     internal static bool ClearRecoveryTargets(PostgresAutoConf conf) =>

@@ -3,14 +3,13 @@ using Npgsql;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>What a detachment watches of a standby.</summary>
+/// <summary>The state of a standby during its detachment.</summary>
 /// <param name="ConnectionInfo">primary_conninfo as the session sees it.</param>
-/// <param name="StartupPid">The process that replays; 0 when there is none: it is no standby.</param>
-/// <param name="StartupWaitsFor">What that process waits for, as pg_stat_activity has it; empty when it does not wait.</param>
+/// <param name="StartupPid">The startup process; 0 when the server is not a standby.</param>
+/// <param name="StartupWaitsFor">Its wait event in pg_stat_activity; empty when it is not waiting.</param>
 /// <param name="ReceiverPid">The WAL receiver; 0 when there is none.</param>
 /// <param name="ReceiverTimeline">Timeline it receives; 0 when unknown.</param>
 /// <param name="Received">Where the WAL on disk ends, as far as the server knows.</param>
-/// <param name="Replayed">Where replay is.</param>
 internal sealed record StandbySnapshot(
     string ConnectionInfo, int StartupPid, string StartupWaitsFor, int ReceiverPid, int ReceiverTimeline, Lsn Received, Lsn Replayed)
 {
@@ -24,9 +23,9 @@ internal sealed record StandbySnapshot(
           'received', pg_last_wal_receive_lsn(), 'replayed', pg_last_wal_replay_lsn())::text
         """;
 
-    // Control file and minimum recovery point follow a new timeline late; the segments it received do not. Whoever streams a timeline has
-    // fetched its history first: a segment without one is what a rewind has left of a timeline that was given up, and would make this
-    // standby look newer than those that have more.
+    // The segment names show a new timeline earlier than pg_control and the minimum recovery point do. A standby fetches the history file
+    // before it streams a timeline. A segment without one is a rewind's leftover of an abandoned timeline, and would rank this standby
+    // above those with more WAL.
     internal const string NewestTimeline = """
         SELECT greatest(c.timeline_id, m.min_recovery_end_timeline,
           (SELECT max(('x' || substr(s.name, 1, 8))::bit(32)::int) FROM pg_ls_waldir() s JOIN pg_ls_waldir() h ON h.name = substr(s.name, 1, 8) || '.history'
@@ -56,7 +55,7 @@ internal sealed record StandbySnapshot(
         Lsn Read(string name) => Lsn.TryParse(root.GetProperty(name).GetString(), out var lsn) ? lsn : Lsn.Zero;
     }
 
-    /// <summary>The last timeline this standby received or replayed anything of.</summary>
+    /// <summary>The newest timeline of which this standby has received or replayed any WAL.</summary>
     internal static async Task<int> ReadTimelineAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
         int.Parse(
             (await PostgresConnection.ScalarAsync(connection, $"SELECT ({NewestTimeline})::text", cancellationToken))!,

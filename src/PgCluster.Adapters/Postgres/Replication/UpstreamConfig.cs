@@ -13,9 +13,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
     /// <summary>primary_conninfo of a standby while it is detached.</summary>
     internal const string DetachedConnectionFile = "pgcluster.primary_conninfo";
 
-    /// <summary>
-    /// primary_conninfo that leads to <paramref name="upstream"/>, keeping whatever else an operator put there (sslmode and the like).
-    /// </summary>
+    /// <summary>A primary_conninfo that points to <paramref name="upstream"/>, and keeps other options such as sslmode.</summary>
     internal static string BuildConnectionInfo(LocalPostgresOptions options, string? existing, UpstreamAddress upstream)
     {
         var old = ConnectionInfo.TryParse(existing ?? "") ?? ConnectionInfo.Empty;
@@ -30,7 +28,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
             wanted = wanted.With("passfile", options.PassFile);
         }
 
-        // The same in other words stays as it is written: PostgreSQL compares the text and would restart the WAL receiver.
+        // Keep an equivalent value unchanged, because PostgreSQL compares the text and would restart the WAL receiver.
         return existing is not null && wanted.SameAs(old) ? existing : wanted.ToString();
     }
 
@@ -45,13 +43,13 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
             | (upstream.Slot is { } slot && (slot.Length > 0 || conf.Get("primary_slot_name") is not null)
                 && conf.Set("primary_slot_name", slot)));
 
-    /// <summary>Empties primary_conninfo, but keeps what stood there: only an operator knows its sslmode and the like.</summary>
+    /// <summary>Clears primary_conninfo, and saves the old value for the operator's options, such as sslmode.</summary>
     internal bool Detach(PostgresAutoConf conf, StandbySnapshot look)
     {
         var text = conf.Get("primary_conninfo") ?? look.ConnectionInfo;
         if (text.Length > 0)
         {
-            // Written first: after a crash in between, what stands in the configuration counts.
+            // Saved first. After a crash in between, the value in the configuration takes precedence.
             DurableFile.Replace(server.InData(DetachedConnectionFile), text, ServerInstance.PrivateFile, server.Owner, flush: true);
         }
 
@@ -64,7 +62,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         : null;
 
     /// <summary>
-    /// primary_conninfo where an operator or Patroni wrote it elsewhere than ALTER SYSTEM does; null when it stands there, or nowhere.
+    /// The primary_conninfo that an operator or Patroni set outside postgresql.auto.conf; null if it is set there, or unset.
     /// </summary>
     internal async Task<string?> ConnectionInForceAsync(CancellationToken cancellationToken)
     {
@@ -81,7 +79,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
 
     internal async Task<UpstreamLink> LinkAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        // A rewind that was cut short may have left another node's configuration in the data directory, a swap none at all.
+        // An interrupted rewind may leave another node's configuration in the data directory. An interrupted swap may leave none.
         var work = server.Rewinding();
         var own = work.Phase != RewindPhase.None ? work.OwnFiles
             : server.Swap().IsCutShort ? BaseBackup.OwnFiles(BackupLocation.OfData(server.Options.DataDirectory))
@@ -108,7 +106,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         }
     }
 
-    /// <summary>Streaming needs no database, but from PostgreSQL 17 on a standby asks one which logical slots it has to copy.</summary>
+    /// <summary>Streaming needs no database, but the synchronization of logical slots (PostgreSQL 17 and later) does.</summary>
     private string WithDatabase(string primaryConnectionInfo) =>
         PostgresBinaries.ReadMajor(server.Options.DataDirectory) is null or >= LogicalSlots.FirstVersion
             && ConnectionInfo.TryParse(primaryConnectionInfo) is { } info && info["dbname"] is null or ""

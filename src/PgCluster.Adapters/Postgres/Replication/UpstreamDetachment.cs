@@ -4,9 +4,9 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Waits until a standby whose primary_conninfo was emptied receives nothing more and never will again by itself. That the WAL receiver is
-/// gone does not prove it: the startup process may be about to ask for the next one with what it read before. So it is watched until it has
-/// certainly read the configuration again.
+/// Waits until a standby with a cleared primary_conninfo has stopped receiving WAL and cannot reconnect. The exit of the WAL receiver is
+/// not sufficient, because the startup process may request another with the old value. The wait therefore lasts until the startup process
+/// has reloaded the configuration.
 /// </summary>
 internal sealed class UpstreamDetachment
 {
@@ -88,10 +88,10 @@ internal sealed class UpstreamDetachment
     private ProcessIdentity? RestoreCommand() => ProcessTree.ChildrenOf(_startup.Pid) is [var command, ..] ? command : null;
 
     /// <summary>
-    /// The startup process reads its configuration between any two records it replays and each time a wait for WAL ends. So it has read it
-    /// when, after it took the signal, it went to sleep in such a wait, or waits on behalf of a record, or has replayed two records more.
+    /// The startup process reloads its configuration between records, and after each wait for WAL. It has therefore reloaded if, after
+    /// receiving the signal, it has entered such a wait, is waiting to replay a record, or has replayed two more records.
     /// </summary>
-    /// <param name="isEnough">Ends the wait earlier; asked once the signal is taken.</param>
+    /// <param name="isEnough">Ends the wait early. Called only after the signal was received.</param>
     private async Task<bool> WaitUntilReadAgainAsync(Func<bool> isEnough, CancellationToken cancellationToken)
     {
         Lsn? replayed = null;
@@ -130,7 +130,7 @@ internal sealed class UpstreamDetachment
         var began = _time.GetTimestamp();
         while (_look.ReceiverPid != 0)
         {
-            // It ends the receiver only when it needs more WAL: behind a backlog, a pause or a delay that may be never.
+            // The startup process stops the receiver only when it needs more WAL. With a backlog, pause or delay, it may never do so.
             if (_time.GetElapsedTime(began) > Patience)
             {
                 EndReceiver();
@@ -154,7 +154,7 @@ internal sealed class UpstreamDetachment
         }
     }
 
-    /// <summary>Looks at the server with a look at the process before and after. False when it is no standby any more.</summary>
+    /// <summary>Queries the server, and reads the process state before and after. False if the server has left recovery.</summary>
     private async Task<bool> LookAsync(CancellationToken cancellationToken)
     {
         if (ProcessSleep.Read(_startup.Pid) is not { } before)
@@ -168,7 +168,7 @@ internal sealed class UpstreamDetachment
         return _look.StartupPid == _startup.Pid;
     }
 
-    /// <summary>A wait that begins only after the configuration was looked at, or that stands between two records.</summary>
+    /// <summary>True for a wait that begins only after a check for a pending reload, or that occurs between two records.</summary>
     private static bool IsWaitOfReplay(string wait) =>
         wait is BetweenTries or "Activity RecoveryWalStream" or "Timeout RecoveryApplyDelay" or "IPC RecoveryPause"
         || wait.StartsWith("Lock ", StringComparison.Ordinal)

@@ -4,12 +4,10 @@ using Npgsql.Replication;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>
-/// How this node reaches a server it is to follow: with what an operator put into primary_conninfo (sslmode and the like).
-/// </summary>
+/// <summary>Connects to an upstream with the operator's options from primary_conninfo, such as sslmode.</summary>
 internal sealed class UpstreamLink
 {
-    // Where a host has vanished without a word nothing else ends a program that reads from it, or only after hours.
+    // Without these, a program that reads from a lost host would hang for hours, or indefinitely.
     private static readonly (string Keyword, string Value)[] Patience =
         [("keepalives_idle", "10"), ("keepalives_interval", "2"), ("keepalives_count", "9"), ("tcp_user_timeout", "30000")];
 
@@ -17,22 +15,21 @@ internal sealed class UpstreamLink
     private readonly ConnectionInfo _replication;
     private readonly MaintenanceDatabase _database;
 
-    /// <param name="upstream">The server to reach.</param>
-    /// <param name="primaryConnectionInfo">primary_conninfo as it would stand for that server.</param>
+    /// <param name="primaryConnectionInfo">The primary_conninfo for that upstream.</param>
     internal UpstreamLink(
         LocalPostgresOptions options, UpstreamAddress upstream, string primaryConnectionInfo, MaintenanceDatabase? database = null)
     {
         (_options, _database) = (options, database ?? new(options.Database));
         Upstream = upstream;
 
-        // A standby has a database there for its logical slots only. Whoever streams is looked up in a password file under another name.
+        // dbname serves only slot synchronization. The password file is searched for the database "replication" instead.
         _replication = (ConnectionInfo.TryParse(primaryConnectionInfo) ?? ConnectionInfo.Empty).With("dbname", "");
     }
 
     internal UpstreamAddress Upstream { get; }
 
     /// <summary>
-    /// The WAL receiver's: it inherits the agent's variables, runs in the data directory, and has the home of that one's owner.
+    /// The WAL receiver's environment. It has the agent's variables, runs in the data directory, and uses its owner's home.
     /// </summary>
     private LibpqEnvironment ServerEnvironment => field ??= LibpqEnvironment.Current with
     {
@@ -43,9 +40,7 @@ internal sealed class UpstreamLink
 
     private ConnectionInfo Superuser => _replication.WithUser(_options.User).With("dbname", _database.Name);
 
-    /// <summary>
-    /// For pg_basebackup, with the environment it needs: arguments can be read by everybody, so no password is among them.
-    /// </summary>
+    /// <summary>For pg_basebackup. The password is passed in the environment, because every user can read arguments.</summary>
     internal (string ConnectionInfo, Dictionary<string, string?> Environment) ReplicationArguments(string application) =>
         Arguments(_replication, application);
 
@@ -87,8 +82,8 @@ internal sealed class UpstreamLink
     }
 
     /// <summary>
-    /// Where the upstream is (IDENTIFY_SYSTEM, which says so of a standby as well), how it came there, and how far its WAL goes back. The
-    /// history file is read by SQL, because Npgsql cannot read the answer that servers from 15 on give to TIMELINE_HISTORY.
+    /// Reads the upstream's position (IDENTIFY_SYSTEM, which also works on a standby), timeline history and oldest WAL. The history file is
+    /// read by SQL, because Npgsql cannot parse the response to TIMELINE_HISTORY from version 15 on.
     /// </summary>
     internal async Task<RejoinUpstream> ReadAsync(CancellationToken cancellationToken)
     {
@@ -109,7 +104,7 @@ internal sealed class UpstreamLink
     /// <summary>IDENTIFY_SYSTEM, as a standby.</summary>
     internal async Task<ReplicationSystemIdentification> IdentifyAsync(CancellationToken cancellationToken)
     {
-        // No database is connected to, and in a password file a standby looks its password up under that name.
+        // A physical replication connection has no database. This name selects the entry in the password file.
         await using (var replication = new PhysicalReplicationConnection(Build(_replication, "replication")))
         {
             await replication.Open(cancellationToken);
@@ -117,7 +112,7 @@ internal sealed class UpstreamLink
         }
     }
 
-    /// <summary>The settings that are about the upstream itself, and so do not suit a copy of it.</summary>
+    /// <summary>The settings that are specific to the upstream, and that a new standby must not inherit.</summary>
     internal async Task<(string ListenAddresses, string SynchronousStandbyNames)> ReadOwnSettingsAsync(CancellationToken cancellationToken)
     {
         await using var connection = await OpenAsync(cancellationToken);
@@ -143,7 +138,7 @@ internal sealed class UpstreamLink
         }
     }
 
-    /// <summary>Bytes of its databases on disk, as the superuser sees them: what a base backup would bring over, without WAL.</summary>
+    /// <summary>The size of the upstream's databases in bytes, which is that of a base backup without WAL.</summary>
     internal async Task<long> ReadSizeAsync(CancellationToken cancellationToken)
     {
         await using (var connection = await OpenAsync(cancellationToken))
@@ -182,7 +177,7 @@ internal sealed class UpstreamLink
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {
-            // A role that may not ask gets the same code.
+            // A missing SQL privilege has the same SQLSTATE.
             return e.MessageText.Contains(BackupLocation.LostAndFound, StringComparison.Ordinal)
                 ? $"on {Upstream.Name}, {CopyObstacle.Unreadable}"
                 : null;
@@ -207,7 +202,7 @@ internal sealed class UpstreamLink
     {
         if (timeline == 1)
         {
-            // The first timeline came from nowhere and has no file.
+            // Timeline 1 has no history file.
             return new TimelineHistory(1, []);
         }
 
@@ -226,14 +221,14 @@ internal sealed class UpstreamLink
         };
         if (_options.Proof.RequiredOf(info, ServerEnvironment) is { } required)
         {
-            // As a variable, which versions before 16 pass over; they would refuse the keyword.
+            // Versions before 16 ignore the variable, but would reject the keyword.
             environment["PGREQUIREAUTH"] = required;
         }
 
         var arguments = info.With("password", "").With("application_name", application).With("connect_timeout", "10");
         if (info["options"] is { } given)
         {
-            // These would go before the variable.
+            // Options in the connection string override PGOPTIONS.
             arguments = arguments.With("options", $"{given} {OwnSession.Options}");
         }
 

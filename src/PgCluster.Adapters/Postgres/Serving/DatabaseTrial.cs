@@ -29,7 +29,7 @@ internal sealed class DatabaseTrial(
     // DROP DATABASE and CREATE DATABASE wait five seconds for other sessions to end.
     private const string StatementTimeout = "-c statement_timeout=4s";
 
-    // The database's owner chooses the defaults, so they end before the first query.
+    // The database's owner controls the defaults, so they are overridden before the first query.
     private const string ProtectSql = """
         SHOW default_transaction_isolation; SET default_transaction_isolation = 'read committed';
         SET search_path = pg_catalog; SET role = none; SET jit = off; SET idle_session_timeout = '4s'

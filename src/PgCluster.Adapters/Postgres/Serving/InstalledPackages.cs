@@ -25,7 +25,7 @@ internal sealed partial class InstalledPackages
         where file["major"].Value == $"{major}"
         select (file["name"].Value + file["suffix"].Value, Path.GetFileNameWithoutExtension(list).Split(':')[0]);
 
-    // PostGIS has the file postgis-3.control, to which an alternative leads.
+    // PostGIS has the file postgis-3.control, to which a Debian alternative points.
     [GeneratedRegex(@"/postgresql/(?<major>\d+)/(?:lib|extension)/(?<name>[^/]+?)(?:(?<suffix>\.so)|(?:-[\d.]+)?(?<suffix>\.control))$")]
     private static partial Regex ServerFile();
 

@@ -4,7 +4,7 @@ using PgCluster.Engine.Access;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Tries what an application would get from a server, one database at a time, and keeps the latest result of each.</summary>
+/// <summary>Tests whether a server can serve applications, one database at a time, and keeps the latest result of each.</summary>
 /// <param name="control">The agent's own connection to that server.</param>
 /// <param name="loginTo">Null for the node's own server.</param>
 #pragma warning disable CA1001 // The semaphore's wait handle is never used.

@@ -3,9 +3,9 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What the agent's own sessions and programs run with. An administrator sets defaults for applications, by server, database or role, and
-/// some of them would keep the agent from seeing or mending its server: a serializable session cannot even read on a standby, and a small
-/// statement_timeout ends every checkpoint. Not for connections that may lead through a pooler: PgBouncer refuses options it does not know.
+/// The settings of the agent's sessions and programs. They override server, database and role defaults that would break the agent: a
+/// serializable session cannot read on a standby, and a short statement_timeout cancels every CHECKPOINT. Do not use them through a pooler,
+/// because PgBouncer rejects unknown options.
 /// </summary>
 internal static class OwnSession
 {
@@ -13,8 +13,7 @@ internal static class OwnSession
     private const int TransactionTimeout = 17;
 
     /// <summary>
-    /// Options of the start-up packet, which go before all defaults. Only what every version knows from 13 on: another name would refuse
-    /// the connection.
+    /// The startup options, which override all defaults. Each must exist from version 13 on, or the connection is refused.
     /// </summary>
     internal static readonly string Options = string.Join(' ', new[]
     {
@@ -25,7 +24,7 @@ internal static class OwnSession
         "lock_timeout=0",
         "idle_in_transaction_session_timeout=0",
 
-        // Nobody puts functions of his own in the place of those that are called here, as the superuser.
+        // Prevents users from substituting their own functions for those that the agent calls as a superuser.
         "search_path=pg_catalog",
         "role=none",
         "local_preload_libraries=",
@@ -33,12 +32,12 @@ internal static class OwnSession
         "IntervalStyle=postgres",
     }.Select(setting => "-c " + setting.Replace(" ", "\\ ", StringComparison.Ordinal)));
 
-    /// <summary>Sets in a session that has just begun what only its version knows.</summary>
+    /// <summary>Applies the version-specific settings to a new session.</summary>
     internal static async Task CompleteAsync(NpgsqlConnection connection)
     {
         if (StatementFor(connection.PostgreSqlVersion.Major) is { } sql)
         {
-            // The driver passes no token: a server that has frozen meanwhile must not hold this for ever.
+            // The driver passes no token, so a timeout prevents an endless wait for a frozen server.
             await using (var command = new NpgsqlCommand(sql, connection) { CommandTimeout = Math.Max(1, connection.ConnectionTimeout) })
             {
                 await command.ExecuteNonQueryAsync();

@@ -7,9 +7,9 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// SQL on one server, for short statements. Few pooled connections keep a look at the server under a few milliseconds; a restart breaks all
-/// of them, so a statement that meets a broken one throws the pool away and tries once more: every statement here can be repeated. Not
-/// where the postmaster is gone: while its listening sockets are held (<see cref="ListenerHold"/>) a new connection would hang.
+/// Runs short, idempotent statements on one server. A small pool keeps a probe within a few milliseconds. A restart breaks all pooled
+/// connections, so a statement that gets a broken one clears the pool and retries once. It does not retry if the postmaster has exited,
+/// because a new connection would hang on the held sockets (<see cref="ListenerHold"/>).
 /// </summary>
 internal sealed class PostgresConnection : IAsyncDisposable
 {
@@ -44,7 +44,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
             Timeout = seconds,
             IncludeErrorDetail = startupOptions is not null,
 
-            // Statements are bounded by their tokens; a checkpoint may take longer than a look.
+            // Each statement is limited by its token, because a checkpoint may take longer than a probe.
             CommandTimeout = 0,
 
             // Do not wait for the effect of a cancel request. Npgsql still sends one: see QueryCancellation.
@@ -66,7 +66,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>Closes pooled connections: after a stop none of them leads anywhere.</summary>
+    /// <summary>Closes the pooled connections, which are broken after a shutdown.</summary>
     internal void Forget()
     {
         foreach (var pool in _pools.Values)
@@ -75,7 +75,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>Opens a connection of its own for something that polls.</summary>
+    /// <summary>Opens a dedicated connection for polling.</summary>
     internal async Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken)
     {
         using var deadline = new TimeLimit(_options.ConnectTimeout, _time, cancellationToken);
@@ -104,7 +104,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         using var deadline = new TimeLimit(timeout, _time, cancellationToken);
         try
         {
-            // A frozen server swallows a cancellation with its statement: the wait ends here whatever the driver does.
+            // A frozen server ignores cancel requests too, so the wait must end independently of the driver.
             return await ScalarOnPooledAsync(sql, deadline.Token).WaitAsync(deadline.Token);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
@@ -144,7 +144,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         builder.EnableTransportSecurity();
         builder.UsePasswordProvider(_ => PasswordFor(database), (_, _) => ValueTask.FromResult(PasswordFor(database)));
 
-        // Text, numbers and booleans only: nothing to ask pg_type about on each new connection.
+        // Only text, numbers and booleans are used, so new connections need not read pg_type.
         builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
         builder.UsePhysicalConnectionInitializer(
             _ => throw new NotSupportedException("connections are opened asynchronously"), OwnSession.CompleteAsync);

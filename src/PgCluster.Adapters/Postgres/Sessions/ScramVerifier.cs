@@ -5,8 +5,7 @@ using System.Text;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What PostgreSQL keeps of a password (RFC 5803): given to CREATE ROLE in its place, the password itself is in no statement, and so in no
-/// log.
+/// PostgreSQL's stored form of a password (RFC 5803). Using it in CREATE ROLE keeps the password out of statements and logs.
 /// </summary>
 internal static class ScramVerifier
 {
@@ -15,10 +14,8 @@ internal static class ScramVerifier
     // Any role can choose the count of its own verifier.
     private const int MaxIterations = 1_000_000;
 
-    /// <summary>Makes one with a salt of its own.</summary>
     internal static string Of(string password, int iterations = Iterations) => Of(password, RandomNumberGenerator.GetBytes(16), iterations);
 
-    /// <summary>Makes one with that salt.</summary>
     internal static string Of(string password, byte[] salt, int iterations = Iterations)
     {
         // SASLprep's normalisation, as the clients do it.

@@ -3,7 +3,7 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What another node's server has to prove before it gets a password: said once for the driver, for PostgreSQL's tools and for
+/// How another node's server must authenticate itself before it gets a password. Applies to the driver, PostgreSQL's tools and
 /// primary_conninfo.
 /// </summary>
 /// <param name="CaFile">postgres.ca_file.</param>
@@ -13,19 +13,17 @@ internal sealed record ServerProof(string CaFile = "", ServerAuthentication Auth
     private const string Scram = "scram-sha-256";
     private const int KnowsRequireAuth = 16;
 
-    /// <summary>As a configuration has it.</summary>
     public static ServerProof Of(PostgresConfig config) => new(config.CaFile, config.Authentication);
 
-    /// <summary>Connection settings with what was asked for. Nothing is added by default: a standby that streams today goes on.</summary>
-    /// <param name="info">What is there.</param>
-    /// <param name="major">Version of the libpq that reads them; null when it is not known.</param>
+    /// <summary>Adds the configured requirements. Nothing is added by default, so that existing standbys continue to stream.</summary>
+    /// <param name="major">The major version of the libpq that reads the result; null when unknown.</param>
     internal ConnectionInfo AddTo(ConnectionInfo info, int? major)
     {
         info = CaFile.Length > 0 ? info.With("sslmode", "verify-full").With("sslrootcert", CaFile) : info;
         return Authentication == ServerAuthentication.Scram && major >= KnowsRequireAuth ? info.With("require_auth", Scram) : info;
     }
 
-    /// <summary>What the server may ask for, as libpq's require_auth; null for anything.</summary>
+    /// <summary>The allowed authentication methods, as libpq's require_auth; null for all.</summary>
     /// <exception cref="NpgsqlException">libpq would reject the settings.</exception>
     internal string? RequiredOf(ConnectionInfo info, LibpqEnvironment environment)
     {
@@ -35,7 +33,7 @@ internal sealed record ServerProof(string CaFile = "", ServerAuthentication Auth
     }
 
     /// <summary>
-    /// Tells the driver the same. A parameter that the driver lacks, such as sslcrl, must not stop a failover and is skipped.
+    /// Configures the driver likewise. Parameters that it lacks, such as sslcrl, are skipped so that they cannot stop a failover.
     /// </summary>
     /// <exception cref="NpgsqlException">libpq would reject the settings.</exception>
     internal void Apply(ConnectionInfo info, LibpqEnvironment environment, NpgsqlConnectionStringBuilder builder)
@@ -56,7 +54,7 @@ internal sealed record ServerProof(string CaFile = "", ServerAuthentication Auth
         }
         catch (PgClusterException e)
         {
-            // To the callers this is a login that failed.
+            // Callers treat this as a failed login.
             throw new NpgsqlException(e.Message);
         }
     }

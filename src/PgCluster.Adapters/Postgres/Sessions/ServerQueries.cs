@@ -110,7 +110,7 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
             return 0;
         }
 
-        // Materialized, because the planner may otherwise call pg_terminate_backend before it looks at the other conditions.
+        // Materialized, because pg_terminate_backend could otherwise be evaluated before the other conditions.
         var list = string.Join(',', pids.Select(pid => pid.ToString(CultureInfo.InvariantCulture)));
         var count = await db.RunAsync(
             $"""

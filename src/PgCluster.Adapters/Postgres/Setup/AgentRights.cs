@@ -1,12 +1,11 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What the agents' role has to be allowed where it is no superuser. docs/how-to/configure.md has the statements that allow it.
+/// The privileges that the agents' role needs unless it is a superuser. docs/how-to/configure.md shows how to grant them.
 /// </summary>
 internal static class AgentRights
 {
-    // Reading files is what a rewind and the history of a timeline take; pg_monitor does not have it. CHECKPOINT got a role of its own with
-    // version 15.
+    // Rewinds and timeline histories require file access, which pg_monitor lacks. pg_checkpoint exists from version 15 on.
     private const string Sql = """
         SELECT string_agg(lacks, E'\n' ORDER BY place, lacks) FROM (
           SELECT 1 AS place, 'REPLICATION' AS lacks FROM pg_roles WHERE rolname = current_user AND NOT rolreplication
@@ -21,15 +20,15 @@ internal static class AgentRights
         """;
 
     /// <summary>
-    /// True for a row s of pg_stat_activity whose session this role may end. Only a superuser ends another one's, and a statement that
-    /// tries all the same fails as a whole: nobody else's session would end either.
+    /// True for a row s of pg_stat_activity whose session this role may terminate. Only a superuser may terminate a superuser's session. An
+    /// attempt would fail the whole statement, and leave the other sessions running too.
     /// </summary>
     internal const string MayTerminate = """
         (current_setting('is_superuser') = 'on' OR EXISTS (SELECT FROM pg_roles a WHERE a.oid = s.usesysid AND NOT a.rolsuper
           AND (pg_has_role('pg_signal_backend', 'USAGE') OR pg_has_role(a.oid, 'USAGE'))))
         """;
 
-    /// <summary>What it lacks on this server; nothing when it may do all it has to.</summary>
+    /// <summary>The privileges that the role lacks on this server.</summary>
     internal static async Task<IReadOnlyList<string>> ReadMissingAsync(
         PostgresConnection server, TimeSpan budget, CancellationToken cancellationToken) =>
         (await server.ScalarAsync(Sql, budget, cancellationToken))?.Split('\n') ?? [];

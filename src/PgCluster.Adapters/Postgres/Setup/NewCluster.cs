@@ -4,8 +4,8 @@ using PgCluster.Engine.Node;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// A new server. It is created beside the data directory and renamed when it is complete; where the data directory cannot be renamed,
-/// it is created inside and put in place like a base backup. A mark names the operation: nothing else is ever removed.
+/// A new server. It is created beside the data directory and renamed when complete. If the data directory cannot be renamed, the server is
+/// created inside it and installed like a base backup. A marker file names the operation, and nothing else is ever removed.
 /// </summary>
 internal sealed class NewCluster
 {
@@ -25,7 +25,7 @@ internal sealed class NewCluster
         _work = _place.Stays ? _place.Work : _place.Named("pgcluster-new");
     }
 
-    /// <summary>Where it is until it is put in place.</summary>
+    /// <summary>The new data directory, until it is installed.</summary>
     internal string Made => Path.Combine(_work, "data");
 
     /// <summary>Whether the data directory is missing or empty.</summary>
@@ -50,7 +50,7 @@ internal sealed class NewCluster
                 new Dictionary<string, string?>(), cancellationToken);
             if (statements.Length > 0)
             {
-                // Without a server that anybody could reach meanwhile.
+                // Single-user mode, so that no client can connect meanwhile.
                 await tools.RunAsync(
                     "postgres", ["--single", "-D", Made, "-c", "exit_on_error=on", "-c", "log_min_error_statement=panic", "postgres"],
                     new Dictionary<string, string?>(), cancellationToken, statements);
@@ -73,12 +73,10 @@ internal sealed class NewCluster
         }
     }
 
-    /// <summary>True when a complete one lies ready that was made for that operation.</summary>
+    /// <summary>True when that operation has created a complete server that is not installed yet.</summary>
     internal bool IsOf(string operation) => File.Exists(Mark) && File.ReadAllText(Mark) == operation;
 
-    /// <summary>
-    /// Puts it in the data directory's place, which has to be free. A directory that is there goes first, and only when it is empty.
-    /// </summary>
+    /// <summary>Installs the new server. The data directory must be missing or empty.</summary>
     internal void Place()
     {
         if (_place.Stays)
@@ -101,7 +99,7 @@ internal sealed class NewCluster
         RemoveLeftovers();
     }
 
-    /// <summary>Removes what an operation made and did not put in place, whichever it was.</summary>
+    /// <summary>Removes the files that any operation has created but not installed.</summary>
     internal void RemoveLeftovers()
     {
         if (IsHalfPlaced)

@@ -13,7 +13,7 @@ internal sealed class NewServerCheck(ServerInstance server)
 
     private string ReplicationRole => server.Options.ReplicationUser.Length > 0 ? server.Options.ReplicationUser : server.Options.User;
 
-    /// <summary>Whether a server could be made in an empty data directory, or copied to it.</summary>
+    /// <summary>Checks whether an empty data directory could receive a new server or a base backup.</summary>
     internal async Task<NewServerSurvey> RunAsync(CancellationToken cancellationToken)
     {
         try
@@ -34,7 +34,7 @@ internal sealed class NewServerCheck(ServerInstance server)
         }
     }
 
-    /// <summary>What gives the roles of the cluster their passwords, a statement a line.</summary>
+    /// <summary>The statements that give the cluster's roles their passwords, one on each line.</summary>
     internal async Task<string> RolesAsync(CancellationToken cancellationToken)
     {
         var lines = server.Options.PassFile.Length > 0 ? await File.ReadAllLinesAsync(server.Options.PassFile, cancellationToken) : null;
@@ -102,7 +102,7 @@ internal sealed class NewServerCheck(ServerInstance server)
             : null;
     }
 
-    /// <summary>As libpq and the agent look it up: a standby asks for the database "replication".</summary>
+    /// <summary>Searches as libpq and the agent do. A standby uses the database name "replication".</summary>
     private string? PasswordOf(IEnumerable<string> lines, string role) =>
         PasswordFile.Find(
             lines, server.Options.Host, server.Options.Port, role == server.Options.User ? server.Options.Database : "replication", role);

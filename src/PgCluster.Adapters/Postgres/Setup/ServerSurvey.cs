@@ -60,7 +60,7 @@ internal sealed class ServerSurvey(
         return survey with { Links = links };
     }
 
-    /// <summary>The name a WAL receiver gives itself, where nothing else is set.</summary>
+    /// <summary>The application_name that the WAL receiver uses.</summary>
     internal static string StreamsAs(string connection, string clusterName) =>
         ConnectionInfo.TryParse(connection)?["application_name"] is { Length: > 0 } name ? name
         : clusterName.Length > 0 ? clusterName
@@ -94,7 +94,7 @@ internal sealed class ServerSurvey(
         }
     }
 
-    /// <summary>Programs are known by their own name, or by that of the script they run.</summary>
+    /// <summary>Recognizes a program by its name, or by the name of its script.</summary>
     private static string[] FindManagers() =>
         [
             .. ProcessStat.AllPids().SelectMany(CommandWords).Select(w => Path.GetFileName(w))
@@ -112,7 +112,7 @@ internal sealed class ServerSurvey(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // It has ended meanwhile, or is none of this user's business.
+            // The process has exited, or this user may not inspect it.
             return [];
         }
     }

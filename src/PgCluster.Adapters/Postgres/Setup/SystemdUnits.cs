@@ -46,7 +46,7 @@ internal sealed class SystemdUnits(string dataDirectory, string? agentUnit, Time
             return new HostUnits { Unread = $"systemctl show returned nothing for {missing}" };
         }
 
-        // A server that was started by hand may be in the cgroup of sshd or cron, which take no notice of its end.
+        // A manually started server may be in the cgroup of sshd or cron, which ignore its exit.
         var keeper = Find(serverUnit) is { } unit && unit["MainPID"] == postmaster.ToString(CultureInfo.InvariantCulture) ? unit : null;
         return new HostUnits
         {
