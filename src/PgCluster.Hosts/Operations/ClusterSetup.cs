@@ -100,24 +100,35 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
     private IEnumerable<PreflightCheck?> CheckRepository()
     {
         var (backup, stanza) = (Folder.Config.Backup, Nodes[0].StanzaInfo);
-        var (problem, remedy) = !backup.IsDirectory ? default
-            : request.FromBackup
-                && stanza.Length == 0 ? ($"has no backups of {request.Name}", "check the path, and use the lost cluster's name")
-            : !HasData && !IsContinued && !backup.ReadOnly && stanza.Length > 0
-                ? ($"has the backups of another cluster named {request.Name}",
-                    "use -FromBackup to restore them, or choose another repository")
-            : RepositoryChecks.VersionOf(stanza, Passphrase) is { } version && version != _blueprint.PostgresVersion
-                ? (Invariant($"has backups of PostgreSQL {version}"), "omit -PostgresVersion")
-            : default((string?, string));
+        var obstacle = backup.IsDirectory ? FindStanzaObstacle(backup.Repository, backup.ReadOnly, stanza) : null;
         return request.BackupRepository is null ? [] :
         [
             .. RepositoryChecks.Shared(backup, Nodes),
-            problem is null
-                ? null
-                : new("BackupRepository", CheckStatus.Failed, $"{backup.Repository} {problem}", remedy, Reason.InvalidArgument),
+            obstacle,
             RepositoryChecks.Passphrase(stanza, Passphrase),
             !request.FromBackup && Passphrase.Length > 0 ? RepositoryChecks.KeepPassphrase(Folder.In(BackupDraft.PassphraseFile)) : null,
         ];
+    }
+
+    private PreflightCheck? FindStanzaObstacle(string repository, bool isReadOnly, byte[] stanza)
+    {
+        if (request.FromBackup && stanza.Length == 0)
+        {
+            return Failure($"has no backups of {request.Name}", "check the path, and use the lost cluster's name");
+        }
+
+        if (!HasData && !IsContinued && !isReadOnly && stanza.Length > 0)
+        {
+            return Failure($"has the backups of another cluster named {request.Name}",
+                "use -FromBackup to restore them, or choose another repository");
+        }
+
+        return RepositoryChecks.VersionOf(stanza, Passphrase) is { } version && version != _blueprint.PostgresVersion
+            ? Failure(Invariant($"has backups of PostgreSQL {version}"), "omit -PostgresVersion")
+            : null;
+
+        PreflightCheck Failure(string problem, string remedy) =>
+            new("BackupRepository", CheckStatus.Failed, $"{repository} {problem}", remedy, Reason.InvalidArgument);
     }
 
     private void AddSteps()

@@ -20,20 +20,33 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     public void Verify()
     {
-        var error = Array.Find([Name, Database], name => !SshTarget.IsName(name) || name == "pgbouncer") is { } odd
-                ? $"'{odd}' is not a valid cluster or database name; expected up to 63 letters, digits, '.', '-' and '_' "
-                    + "(pgbouncer is reserved)"
-            : AllowFrom.FirstOrDefault(network => HostPort.NetworkOf(network) is null) is { } wrong
-                ? $"'{wrong}' is not an address or a network; expected, for example, 10.0.0.0/24"
-            : Nodes.Count < (Witness is null ? 3 : 2)
-                ? $"at least 3 hosts are required for etcd to survive the loss of one, but {Nodes.Count} were given; "
-                    + "add hosts, or use two nodes and -Witness"
-            : BackupRepository is null && (FromBackup || BackupOptions.Count > 0)
-                ? "-FromBackup, -PassphraseFile and -BackupOption require -BackupRepository"
-            : null;
-        if (error is not null)
+        if (FindError() is { } error)
         {
             throw new PgClusterException(Reason.InvalidArgument, error);
         }
+    }
+
+    private string? FindError()
+    {
+        if (Array.Find([Name, Database], name => !SshTarget.IsName(name) || name == "pgbouncer") is { } odd)
+        {
+            return $"'{odd}' is not a valid cluster or database name; expected up to 63 letters, digits, '.', '-' and '_' "
+                + "(pgbouncer is reserved)";
+        }
+
+        if (AllowFrom.FirstOrDefault(network => HostPort.NetworkOf(network) is null) is { } wrong)
+        {
+            return $"'{wrong}' is not an address or a network; expected, for example, 10.0.0.0/24";
+        }
+
+        if (Nodes.Count < (Witness is null ? 3 : 2))
+        {
+            return $"at least 3 hosts are required for etcd to survive the loss of one, but {Nodes.Count} were given; "
+                + "add hosts, or use two nodes and -Witness";
+        }
+
+        return BackupRepository is null && (FromBackup || BackupOptions.Count > 0)
+            ? "-FromBackup, -PassphraseFile and -BackupOption require -BackupRepository"
+            : null;
     }
 }

@@ -17,17 +17,19 @@ internal sealed class ManagedHost(HostSurvey survey, PackageFile? package, TimeP
     public IEnumerable<string> PackageChange => HasPackage ? [] : [$"install pgcluster {package?.Version}"];
 
     /// <summary>Why the host cannot take orders; null if it can.</summary>
-    public PreflightCheck? Obstacle =>
-        HostChecks.Access(survey) is { Status: CheckStatus.Failed } access ? access
-        : package is null ? HostChecks.NoPackage(survey)
-        : !package.IsOfThisRelease
-            ? new("HostPackages", CheckStatus.Failed, $"the package has version {package.Version}, which is not that of this module",
-                "omit -Package, or use the module of that version", Reason.InvalidArgument)
-        : package.IsOlderThan(survey.PackageVersion)
-            ? new(
-                "HostPackages", CheckStatus.Failed, $"{Name} has pgcluster {survey.PackageVersion}, which is newer than {package.Version}",
-                "upgrade the module on this machine", Reason.NotSupportedHere)
-        : null;
+    public PreflightCheck? Obstacle => HostChecks.Access(survey) is { Status: CheckStatus.Failed } access ? access : PackageObstacle;
+
+    private PreflightCheck? PackageObstacle => package switch
+    {
+        null => HostChecks.NoPackage(survey),
+        { IsOfThisRelease: false } => new(
+            "HostPackages", CheckStatus.Failed, $"the package has version {package.Version}, which is not that of this module",
+            "omit -Package, or use the module of that version", Reason.InvalidArgument),
+        { } when package.IsOlderThan(survey.PackageVersion) => new(
+            "HostPackages", CheckStatus.Failed, $"{Name} has pgcluster {survey.PackageVersion}, which is newer than {package.Version}",
+            "upgrade the module on this machine", Reason.NotSupportedHere),
+        _ => null,
+    };
 
     /// <summary>True if the host's own certificate has its name, so that ssh has not reached another host of the cluster.</summary>
     public bool HasOwnName => (CertifiedName ?? Name) == Name;

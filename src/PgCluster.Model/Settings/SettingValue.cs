@@ -28,10 +28,21 @@ internal static class SettingValue
     private static double? Amount(string text, string? defaultUnit)
     {
         var digits = text.AsSpan().LastIndexOfAnyInRange('0', '9') + 1;
-        return !double.TryParse(digits == 0 ? "1" : text[..digits], NumberStyles.Float, CultureInfo.InvariantCulture, out var number) ? null
-            : BytesOrMilliseconds.TryGetValue(text[digits..].Trim(), out var factor) ? number * factor
-            : digits == 0 || digits < text.Length ? null
-            : number < 0 || defaultUnit is null ? number
-            : number * Amount(defaultUnit, null);
+        if (!double.TryParse(digits == 0 ? "1" : text[..digits], NumberStyles.Float, CultureInfo.InvariantCulture, out var number))
+        {
+            return null;
+        }
+
+        if (BytesOrMilliseconds.TryGetValue(text[digits..].Trim(), out var factor))
+        {
+            return number * factor;
+        }
+
+        if (digits == 0 || digits < text.Length)
+        {
+            return null;
+        }
+
+        return number < 0 || defaultUnit is null ? number : number * Amount(defaultUnit, null);
     }
 }

@@ -75,12 +75,15 @@ internal sealed class DatabaseComparison(uint oid, bool includeShared, LostTrans
         return [LostWriteNote.Of(LostWriteKind.NotCompared, name, table, obstacle)];
     }
 
-    private static string? FindObstacle(TableAtFork old, TableDefinition table) =>
-        table.IsMaterializedView ? "the materialized view was refreshed"
-        : table.IsUnlogged || old.Table.IsUnlogged ? "the rows of an unlogged table are not in the WAL"
-        : old.Table.Identity.Except(Numbers(table)).Any() ? "a column that identified the rows was dropped"
-        : old.Blocks is not null && old.Table.File != table.File ? "the table has a new file, but no lost commit removed the old file"
-        : old.Obstacle;
+    private static string? FindObstacle(TableAtFork old, TableDefinition table) => table switch
+    {
+        _ when table.IsMaterializedView => "the materialized view was refreshed",
+        _ when table.IsUnlogged || old.Table.IsUnlogged => "the rows of an unlogged table are not in the WAL",
+        _ when old.Table.Identity.Except(Numbers(table)).Any() => "a column that identified the rows was dropped",
+        _ when old.Blocks is not null && old.Table.File != table.File =>
+            "the table has a new file, but no lost commit removed the old file",
+        _ => old.Obstacle,
+    };
 
     /// <summary>ANALYZE also commits, but its statistics are no loss.</summary>
     private IEnumerable<LostWrite> CatalogChanges(string name, List<TableDefinition> tables)

@@ -37,15 +37,29 @@ internal static class CopyObstacle
     {
         var link = Path.Combine(data, place.Link);
         var what = $"the {(place.IsTablespace ? "tablespace" : "WAL")} directory '{place.Location}'";
-        return place.Location != link && RealPath.Of(place.Location).StartsWith(data + "/", StringComparison.Ordinal)
-            ? $"{what} is inside the data directory; move it out, and point the symbolic link {place.Link} to it"
-            : !Directory.Exists(place.Location) ? $"{what} is missing; create it, owned by the PostgreSQL user"
-            : OsAccount.OwnerOf(place.Location) != ServersUser(data) ? $"{what} belongs to another user; chown it to the PostgreSQL user"
-            : !Path.Exists(link) && Directory.EnumerateDirectories(place.Location, "PG_*").Any()
-                ? $"{what} contains PostgreSQL files that may belong to another server; empty it if they belong to this node"
-            : OtherUser(place, data) is { } other
-                ? $"{what} is also used by the server in '{other}'; point the symbolic link {place.Link} to an empty directory that only "
-                    + $"this node uses"
+        if (place.Location != link && RealPath.Of(place.Location).StartsWith(data + "/", StringComparison.Ordinal))
+        {
+            return $"{what} is inside the data directory; move it out, and point the symbolic link {place.Link} to it";
+        }
+
+        if (!Directory.Exists(place.Location))
+        {
+            return $"{what} is missing; create it, owned by the PostgreSQL user";
+        }
+
+        if (OsAccount.OwnerOf(place.Location) != ServersUser(data))
+        {
+            return $"{what} belongs to another user; chown it to the PostgreSQL user";
+        }
+
+        if (!Path.Exists(link) && Directory.EnumerateDirectories(place.Location, "PG_*").Any())
+        {
+            return $"{what} contains PostgreSQL files that may belong to another server; empty it if they belong to this node";
+        }
+
+        return OtherUser(place, data) is { } other
+            ? $"{what} is also used by the server in '{other}'; point the symbolic link {place.Link} to an empty directory that only "
+                + $"this node uses"
             : null;
     }
 

@@ -66,15 +66,24 @@ internal sealed class NewServerCheck(ServerInstance server)
     private string? PlaceObstacle()
     {
         var directory = RealPath.Of(server.Options.DataDirectory);
-        return Path.GetDirectoryName(directory) is not { } parent || !Directory.Exists(parent)
-            ? $"the parent directory of {directory} does not exist"
-            : MountPoints.FindMissing(directory) is { } missing
-                ? $"the file system '{missing}' is not mounted, and the data directory would be created under its mount point; "
-                    + $"mount it first"
-            : OsAccount.IsRoot && server.Owner is null
-                ? $"{directory} or its parent belongs to root, and PostgreSQL cannot run as root; chown it to the PostgreSQL user"
-            : Directory.Exists(directory) && !PathAccess.CanWrite(directory, server.Owner) && BackupLocation.OfData(directory).Stays
-                ? $"the PostgreSQL user cannot write to {directory}; chown it to that user"
+        if (Path.GetDirectoryName(directory) is not { } parent || !Directory.Exists(parent))
+        {
+            return $"the parent directory of {directory} does not exist";
+        }
+
+        if (MountPoints.FindMissing(directory) is { } missing)
+        {
+            return $"the file system '{missing}' is not mounted, and the data directory would be created under its mount point; "
+                + $"mount it first";
+        }
+
+        if (OsAccount.IsRoot && server.Owner is null)
+        {
+            return $"{directory} or its parent belongs to root, and PostgreSQL cannot run as root; chown it to the PostgreSQL user";
+        }
+
+        return Directory.Exists(directory) && !PathAccess.CanWrite(directory, server.Owner) && BackupLocation.OfData(directory).Stays
+            ? $"the PostgreSQL user cannot write to {directory}; chown it to that user"
             : CopyObstacle.OfNode(directory);
     }
 
