@@ -3,7 +3,6 @@ using Npgsql;
 namespace PgCluster.Adapters.Backups;
 
 /// <summary>Compares one database at the fork and at the end of the discarded WAL.</summary>
-/// <param name="oid">The OID of the database.</param>
 /// <param name="includeShared">True in the one database that reports the shared catalogs.</param>
 internal sealed class DatabaseComparison(uint oid, bool includeShared, LostTransactions lost, MemoryLimit memory)
 {
@@ -76,12 +75,15 @@ internal sealed class DatabaseComparison(uint oid, bool includeShared, LostTrans
         return [LostWriteNote.Of(LostWriteKind.NotCompared, name, table, obstacle)];
     }
 
-    private static string? FindObstacle(TableAtFork old, TableDefinition table) =>
-        table.IsMaterializedView ? "the materialized view was refreshed"
-        : table.IsUnlogged || old.Table.IsUnlogged ? "the rows of an unlogged table are not in the WAL"
-        : old.Table.Identity.Except(Numbers(table)).Any() ? "a column that identified the rows was dropped"
-        : old.Blocks is not null && old.Table.File != table.File ? "the table has a new file, but no lost commit removed the old file"
-        : old.Obstacle;
+    private static string? FindObstacle(TableAtFork old, TableDefinition table) => table switch
+    {
+        _ when table.IsMaterializedView => "the materialized view was refreshed",
+        _ when table.IsUnlogged || old.Table.IsUnlogged => "the rows of an unlogged table are not in the WAL",
+        _ when old.Table.Identity.Except(Numbers(table)).Any() => "a column that identified the rows was dropped",
+        _ when old.Blocks is not null && old.Table.File != table.File =>
+            "the table has a new file, but no lost commit removed the old file",
+        _ => old.Obstacle,
+    };
 
     /// <summary>ANALYZE also commits, but its statistics are no loss.</summary>
     private IEnumerable<LostWrite> CatalogChanges(string name, List<TableDefinition> tables)
@@ -101,7 +103,6 @@ internal sealed class DatabaseComparison(uint oid, bool includeShared, LostTrans
         ? $"an open transaction held an ACCESS EXCLUSIVE lock on the table {when}"
         : $"could not read the table {when}: {error.MessageText}";
 
-    /// <param name="Table">Its definition.</param>
     /// <param name="Blocks">The changed blocks; null when its file was replaced.</param>
     private sealed record TableAtFork(TableDefinition Table, IReadOnlyCollection<uint>? Blocks)
     {

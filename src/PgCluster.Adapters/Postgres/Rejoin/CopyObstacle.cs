@@ -2,14 +2,14 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>Why a node cannot be copied anew by its agent; null for nothing. Asked before anything is stopped.</summary>
+/// <summary>Finds why the agent cannot reinitialize a node; null if it can. Checked before anything is stopped.</summary>
 internal static class CopyObstacle
 {
     internal const string Unreadable =
         "PostgreSQL cannot read lost+found in its data directory, so pg_basebackup and pg_rewind would fail; "
             + "chown that directory to the PostgreSQL user";
 
-    /// <summary>What a node knows by itself, against a copy to it or from it.</summary>
+    /// <summary>A local obstacle to a base backup to or from this node.</summary>
     internal static string? OfNode(string dataDirectory)
     {
         var lost = Path.Combine(dataDirectory, BackupLocation.LostAndFound);
@@ -18,7 +18,7 @@ internal static class CopyObstacle
             : Of(BackupLocation.Find(dataDirectory));
     }
 
-    /// <summary>What stands against a copy to these places, of which the data directory is the first.</summary>
+    /// <summary>An obstacle to a base backup into these locations. The data directory must be first.</summary>
     internal static string? Of(IReadOnlyList<BackupLocation> places) => places
         .Select(place => MountPoints.FindMissing(place.Location) is { } missing
             ? $"the file system '{missing}' is not mounted, and the base backup would be written under its mount point; mount it first"
@@ -37,15 +37,29 @@ internal static class CopyObstacle
     {
         var link = Path.Combine(data, place.Link);
         var what = $"the {(place.IsTablespace ? "tablespace" : "WAL")} directory '{place.Location}'";
-        return place.Location != link && RealPath.Of(place.Location).StartsWith(data + "/", StringComparison.Ordinal)
-            ? $"{what} is inside the data directory; move it out, and point the symbolic link {place.Link} to it"
-            : !Directory.Exists(place.Location) ? $"{what} is missing; create it, owned by the PostgreSQL user"
-            : OsAccount.OwnerOf(place.Location) != ServersUser(data) ? $"{what} belongs to another user; chown it to the PostgreSQL user"
-            : !Path.Exists(link) && Directory.EnumerateDirectories(place.Location, "PG_*").Any()
-                ? $"{what} contains PostgreSQL files that may belong to another server; empty it if they belong to this node"
-            : OtherUser(place, data) is { } other
-                ? $"{what} is also used by the server in '{other}'; point the symbolic link {place.Link} to an empty directory that only "
-                    + $"this node uses"
+        if (place.Location != link && RealPath.Of(place.Location).StartsWith(data + "/", StringComparison.Ordinal))
+        {
+            return $"{what} is inside the data directory; move it out, and point the symbolic link {place.Link} to it";
+        }
+
+        if (!Directory.Exists(place.Location))
+        {
+            return $"{what} is missing; create it, owned by the PostgreSQL user";
+        }
+
+        if (OsAccount.OwnerOf(place.Location) != ServersUser(data))
+        {
+            return $"{what} belongs to another user; chown it to the PostgreSQL user";
+        }
+
+        if (!Path.Exists(link) && Directory.EnumerateDirectories(place.Location, "PG_*").Any())
+        {
+            return $"{what} contains PostgreSQL files that may belong to another server; empty it if they belong to this node";
+        }
+
+        return OtherUser(place, data) is { } other
+            ? $"{what} is also used by the server in '{other}'; point the symbolic link {place.Link} to an empty directory that only "
+                + $"this node uses"
             : null;
     }
 
