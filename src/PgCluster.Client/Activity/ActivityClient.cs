@@ -6,6 +6,9 @@ namespace PgCluster.Client;
 /// <summary>Lists the sessions on a cluster's servers.</summary>
 internal sealed class ActivityClient(ClusterConnection connection, ClusterSites sites)
 {
+    public static string Change(OperationPlan plan) =>
+        $"In cluster '{plan.Cluster}', {string.Join("; ", plan.Steps.Select(step => step.Description))}";
+
     /// <summary>Blockers come first, and then the oldest transactions. A server that is stopped has no sessions.</summary>
     public async Task<(IReadOnlyList<ServerActivity> Sessions, IEnumerable<PgClusterException> Errors, IEnumerable<string> Warnings)>
         ListAsync(IReadOnlyCollection<string> names, CancellationToken cancellationToken)

@@ -6,6 +6,9 @@ namespace PgCluster.Client;
 /// <summary>Failovers and restarts that the leader's agent runs later.</summary>
 internal sealed class ScheduleClient(ClusterConnection connection, ClusterSites sites, IClusterStore store)
 {
+    public static string Change(ScheduledOperation operation) =>
+        $"Schedule a {operation.Description} in cluster '{operation.Cluster}' for {operation.At.ToUniversalTime():u}";
+
     /// <inheritdoc cref="Schedule.PlanAsync"/>
     public Task<(ScheduledOperation Operation, IReadOnlyList<PreflightCheck> Obstacles)> PlanAsync(
         FailoverRequest request, DateTimeOffset at, CancellationToken cancellationToken) => request.Force || request.AllowDataLoss

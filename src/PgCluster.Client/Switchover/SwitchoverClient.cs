@@ -153,6 +153,9 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         ];
     }
 
+    public static string Change(OperationPlan plan) =>
+        $"Move the application from {plan.From} to {plan.To}: {FailoverText.CountSteps(plan)}";
+
     /// <summary>
     /// Looks at both databases and makes the plan. Changes nothing. An observer of the run that takes progress is told how far the copy is.
     /// </summary>

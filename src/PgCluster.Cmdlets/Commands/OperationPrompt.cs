@@ -39,12 +39,6 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
     /// <summary>True when no step is undone and a second run continues the first. The history has only a run that succeeded.</summary>
     public bool IsResumable { get; init; }
 
-    /// <summary>How many steps a plan has, and which is its point of no return.</summary>
-    public static string CountSteps(OperationPlan plan) =>
-        $"{plan.Steps.Count} steps" + (plan.Steps.FirstOrDefault(s => s.PointOfNoReturn) is { } last
-            ? $", point of no return at step {last.Number} ({last.Name})"
-            : "");
-
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         if (await AskAsync())

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -50,7 +51,7 @@ internal static class ActivityCommand
                 parsed.GetRequiredValue(ids), parsed.GetValue(cancel), parsed.GetValue(force), parsed.GetValue(OperationCommand.Why)!,
                 Caller.Name);
             var operation = await cluster.PrepareAsync(request, cancellationToken);
-            return await new OperationCommand(parsed, operation) { Question = $"Stop {string.Join(", ", operation.Details)}?" }
+            return await new OperationCommand(parsed, operation) { Question = $"{ActivityClient.Change(operation.Plan)}?" }
                 .RunAsync(cancellationToken);
         });
         return command;

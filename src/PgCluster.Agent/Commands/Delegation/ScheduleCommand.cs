@@ -64,8 +64,7 @@ internal static class ScheduleCommand
 
         if (!parsed.GetValue(OperationCommand.DryRun))
         {
-            var question = $"Schedule a {planned.Operation.Description} for {planned.Operation.At.ToUniversalTime():u}?";
-            if (!await OperationCommand.ConfirmAsync(parsed, question, cancellationToken))
+            if (!await OperationCommand.ConfirmAsync(parsed, $"{ScheduleClient.Change(planned.Operation)}?", cancellationToken))
             {
                 return ExitCodes.Cancelled;
             }

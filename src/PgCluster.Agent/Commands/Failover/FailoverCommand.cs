@@ -1,4 +1,5 @@
 using System.CommandLine;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -53,7 +54,7 @@ internal static class FailoverCommand
             var operation = await cluster.PrepareAsync(request, cancellationToken);
             return await new OperationCommand(parsed, operation)
             {
-                Question = $"Move the primary of {cluster.Name} from {operation.Plan.From ?? "(no primary)"} to {operation.Plan.To}?",
+                Question = $"{FailoverText.Change(operation.Plan)}. Continue?",
                 Writers = parsed.GetValue(measure) is > 0 and var writers
                     ? () => new() { Uri = parsed.GetValue(uri) ?? cluster.ClientUri, Writers = writers }
                     : null,

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -52,7 +53,7 @@ internal static class NodeStartCommand
             return await new OperationCommand(parsed, operation)
             {
                 MayBeEmpty = true,
-                Question = operation.Plan.To is { } to ? $"Move the primary to {to}, and stop {request.Node}?" : null,
+                Question = operation.Plan.To is null ? null : $"{MaintenanceText.Stop(operation.Plan, request.Node)}?",
             }.RunAsync(cancellationToken);
         });
         return command;

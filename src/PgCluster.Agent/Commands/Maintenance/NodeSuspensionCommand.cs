@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -41,8 +42,7 @@ internal static class NodeSuspensionCommand
             var operation = await cluster.PrepareAsync(request, cancellationToken);
             return await new OperationCommand(parsed, operation)
             {
-                Summary = _ =>
-                    $"{request.Node} {(operation.Details is { } suspension ? $"is {suspension}" : "was not taken out of service")}",
+                Summary = _ => MaintenanceText.Suspended(request.Node, operation.Details),
                 ShowJson = (report, _) =>
                 {
                     if (operation.Details is { } suspension)

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -35,7 +36,7 @@ internal static class RepairCommand
             {
                 MayBeEmpty = true,
                 ShowPlan = (_, json) => Show(operation.Details, json),
-                Question = operation.Details.Discards ? Summary(operation.Details) + ". Continue?" : null,
+                Question = operation.Details.Discards ? MaintenanceText.Repair(operation.Details) + ". Continue?" : null,
                 Summary = report => $"{report.Outcome}: {Summary(operation.Details)}; {report.DurationSeconds:0.000} s.",
             }.RunAsync(cancellationToken);
         });

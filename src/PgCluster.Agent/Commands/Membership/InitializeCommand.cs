@@ -1,4 +1,5 @@
 using System.CommandLine;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -54,12 +55,8 @@ internal static class InitializeCommand
                 Actor = Caller.Name,
             };
             var operation = await cluster.PrepareAsync(request, cancellationToken);
-            return await new OperationCommand(parsed, operation)
-            {
-                Question = request.New ? $"Create cluster {cluster.Name} with primary {operation.Plan.To}?"
-                    : request.Replace ? $"Replace the system identifier of cluster {cluster.Name} with that of primary {operation.Plan.To}?"
-                    : $"Adopt cluster {cluster.Name} with primary {operation.Plan.To}?",
-            }.RunAsync(cancellationToken);
+            return await new OperationCommand(parsed, operation) { Question = $"{MembershipText.Initialize(operation.Plan, request)}?" }
+                .RunAsync(cancellationToken);
         });
         return command;
     }

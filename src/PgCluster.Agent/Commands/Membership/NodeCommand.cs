@@ -1,4 +1,5 @@
 using System.CommandLine;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -86,7 +87,7 @@ internal static class NodeCommand
             };
             return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
-                Question = $"Remove {request.Name} from {cluster.Name}?",
+                Question = $"{MembershipText.Remove(cluster.Name, request.Name)}?",
             }.RunAsync(cancellationToken);
         });
         return command;

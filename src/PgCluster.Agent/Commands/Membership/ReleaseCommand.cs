@@ -1,4 +1,5 @@
 using System.CommandLine;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -18,7 +19,7 @@ internal static class ReleaseCommand
             var request = new ReleaseRequest { Why = parsed.GetRequiredValue(OperationCommand.Why), Actor = Caller.Name };
             return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
-                Question = $"Release cluster {cluster.Name}, which then has no automatic failover?",
+                Question = $"{MembershipText.Release(cluster.Name)}?",
             }.RunAsync(cancellationToken);
         });
         return command;

@@ -174,7 +174,7 @@ internal static class SwitchoverCommand
             await using var opened = cluster = needsCluster ? ConfigurationOptions.Open(parsed) : null;
             return await new OperationCommand(parsed, move)
             {
-                Question = $"Move the application from {move.Plan.From} to {move.Plan.To}?",
+                Question = $"{SwitchoverClient.Change(move.Plan)}. Continue?",
                 ShowJson = (report, gap) => Output.Json(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput),
                 Summary = report =>
                     $"{report.Outcome}: the active database is {report.NewPrimary ?? "unknown"}; "

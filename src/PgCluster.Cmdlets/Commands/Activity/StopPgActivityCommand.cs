@@ -1,4 +1,5 @@
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -43,7 +44,7 @@ public sealed class StopPgActivityCommand : ClusterCmdlet
             var operation = await cluster.PrepareAsync(new StopActivityRequest(ids, Cancel, Force, Reason, Caller.Name), cancellationToken);
             await new OperationPrompt(pipeline, operation, $"Stop sessions in cluster '{cluster.Name}'")
             {
-                Change = $"In cluster '{cluster.Name}', {string.Join("; ", operation.Plan.Steps.Select(step => step.Description))}",
+                Change = ActivityClient.Change(operation.Plan),
                 Preview = operation.Details,
             }.RunAsync(cancellationToken);
         });

@@ -16,7 +16,7 @@ internal static class SchedulePrompt
             pipeline.Warning($"The operation would be refused now: {obstacle.InOneLine()}");
         }
 
-        var change = $"Schedule a {operation.Description} in cluster '{operation.Cluster}' for {operation.At.ToUniversalTime():u}";
+        var change = ScheduleClient.Change(operation);
         if ((await pipeline.ShouldProcessAsync(change, $"{change}?", "Schedule an operation")).Yes)
         {
             await cluster.Schedule.AddAsync(operation, cancellationToken);

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
@@ -56,13 +55,11 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
 
         var operation = await cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
-        await new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster}{From(plan)} to {plan.To}")
+        await new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster}{FailoverText.From(plan)} to {plan.To}")
         {
-            Change = Describe(plan), Summary = Summary, OnStop = ("failover", "the completed steps will be undone"),
+            Change = FailoverText.Change(plan), Summary = Summary, OnStop = ("failover", "the completed steps will be undone"),
         }.RunAsync(cancellationToken);
     }
-
-    private static string From(OperationPlan plan) => plan.From is null ? "" : $" from {plan.From}";
 
     private static string Summary(OperationReport report) => report.Outcome switch
     {
@@ -71,14 +68,4 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
             $"The failover of '{report.Cluster}' was rolled back, and {report.NewPrimary ?? "no node"} is the primary: {report.Error}.",
         _ => $"The failover of '{report.Cluster}' needs an operator: {report.Error}.",
     };
-
-    private static string Describe(OperationPlan plan)
-    {
-        var candidate = plan.Candidates.FirstOrDefault(c => c.Node == plan.To);
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}'{From(plan)} "
-                + $"to {plan.To}{(candidate is { Reasons.Count: > 0 } ? $" ({string.Join("; ", candidate.Reasons)})" : "")}: "
-                + $"{OperationPrompt.CountSteps(plan)}{(plan.Forecast is null ? "" : $"; {plan.Forecast}")}");
-    }
 }

@@ -1,5 +1,5 @@
-using System.Globalization;
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -57,7 +57,7 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
 
         await new OperationPrompt(pipeline, operation, $"Repair of {plan.Name} in {plan.Cluster}")
         {
-            Change = Describe(plan), IsSevere = plan.Discards, Preview = [plan], Summary = Summary,
+            Change = MaintenanceText.Repair(plan), IsSevere = plan.Discards, Preview = [plan], Summary = Summary,
         }.RunAsync(cancellationToken);
     }
 
@@ -67,26 +67,4 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
         OperationOutcome.RolledBack => $"The repair of node '{report.Node}' did not start: {report.Error}.",
         _ => $"The repair of node '{report.Node}' did not complete: {report.Error}.",
     };
-
-    private static string Describe(RepairPlan plan)
-    {
-        var discards = plan switch
-        {
-            { Method: RepairMethod.Follow } => "",
-            { DiscardedBytes: 0 } => ". No WAL will be discarded",
-            { DiscardedBytes: { } bytes, DiscardedFrom: { } from, DiscardedTo: { } to } => string.Create(
-                CultureInfo.InvariantCulture,
-                $". {bytes} bytes of diverged WAL ({from} to {to} on timeline {plan.Timeline}) will be "
-                + $"{(plan.KeepCopy ? "moved aside" : "discarded")}"),
-            _ => $". An unknown amount of diverged WAL will be {(plan.KeepCopy ? "moved aside" : "discarded")}",
-        };
-        var replaces = plan.Method == RepairMethod.Clone
-            ? string.Create(
-                CultureInfo.InvariantCulture,
-                $". The data directory will be {(plan.KeepCopy ? "moved aside and " : "")}replaced by a "
-                + $"base backup{(plan.CopyBytes is { } size ? $" of {size >> 20} MiB" : "")}")
-            : "";
-        return $"Repair node '{plan.Name}' of cluster '{plan.Cluster}' as a standby of {plan.Upstream} with method {plan.Method}: "
-            + $"{plan.Why}{discards}{replaces}";
-    }
 }

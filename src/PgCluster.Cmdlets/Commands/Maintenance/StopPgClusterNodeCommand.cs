@@ -71,10 +71,7 @@ public sealed class StopPgClusterNodeCommand : ClusterCmdlet
             pipeline.Verbose($"PostgreSQL is already stopped on {node}.");
         }
 
-        var failover = operation.Plan.To is { } to ? $", after a failover to {to}" : null;
-        await new OperationPrompt(pipeline, operation, $"Stop PostgreSQL on {node} in cluster '{cluster.Name}'{failover}")
-        {
-            IsDisruptive = failover is not null,
-        }.RunAsync(cancellationToken);
+        var change = MaintenanceText.Stop(operation.Plan, node);
+        await new OperationPrompt(pipeline, operation, change) { IsDisruptive = operation.Plan.To is not null }.RunAsync(cancellationToken);
     }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -64,8 +65,7 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
                 $"Take node '{name}' of cluster '{plan.Cluster}' out of service{(For is { } length ? $" for {length:c}" : "")}"
                     + $"{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
             IsDisruptive = plan.To is not null,
-            Summary = report =>
-                $"Node '{name}' {(report.Error is null ? "is out of service" : $"was not taken out of service: {report.Error}")}.",
+            Summary = report => MaintenanceText.Suspended(name, operation.Details) + (report.Error is null ? "." : $": {report.Error}."),
             Result = report => operation.Details ?? (object)report,
         }.RunAsync(cancellationToken);
         foreach (var session in operation.Details?.Sessions ?? [])

@@ -1,4 +1,5 @@
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -85,9 +86,6 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
             return;
         }
 
-        var change = New ? $"Create cluster '{plan.Cluster}' with primary {plan.To}"
-            : Replace ? $"Replace the system identifier of cluster '{plan.Cluster}' with that of primary {plan.To}"
-            : $"Adopt cluster '{plan.Cluster}' with primary {plan.To}{(FromPatroni ? ", once you have stopped Patroni" : "")}";
-        await new OperationPrompt(pipeline, operation, change).RunAsync(cancellationToken);
+        await new OperationPrompt(pipeline, operation, MembershipText.Initialize(plan, request)).RunAsync(cancellationToken);
     }
 }

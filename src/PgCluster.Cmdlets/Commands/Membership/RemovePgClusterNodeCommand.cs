@@ -1,4 +1,5 @@
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 using PgCluster.Hosts;
 
@@ -46,6 +47,6 @@ public sealed class RemovePgClusterNodeCommand : HostCmdlet
 
         var request = new RemoveNodeRequest { Name = Name, StopServer = StopServer, Why = Reason, Actor = Caller.Name };
         var operation = await Client.PrepareAsync(request, cancellationToken);
-        await new OperationPrompt(pipeline, operation, $"Remove {Spelled(Name)} from cluster '{Client.Name}'").RunAsync(cancellationToken);
+        await new OperationPrompt(pipeline, operation, MembershipText.Remove(Client.Name, Spelled(Name))).RunAsync(cancellationToken);
     }
 }

@@ -1,4 +1,5 @@
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -12,7 +13,6 @@ public sealed class UnregisterPgClusterCommand : MembershipCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var operation = await Client.PrepareAsync(new ReleaseRequest { Why = Reason, Actor = Caller.Name }, cancellationToken);
-        await new OperationPrompt(pipeline, operation, $"Release cluster '{operation.Plan.Cluster}', which then has no automatic failover")
-            .RunAsync(cancellationToken);
+        await new OperationPrompt(pipeline, operation, MembershipText.Release(operation.Plan.Cluster)).RunAsync(cancellationToken);
     }
 }

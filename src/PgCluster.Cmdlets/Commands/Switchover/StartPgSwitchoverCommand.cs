@@ -58,7 +58,7 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
             new MoveRequest(Rollback, Reason, Caller.Name) { Cluster = () => cluster }, cancellationToken);
         var prompt = new OperationPrompt(pipeline, move, $"Database move from {move.Plan.From} to {move.Plan.To}")
         {
-            Change = $"Move the application from {move.Plan.From} to {move.Plan.To}: {OperationPrompt.CountSteps(move.Plan)}",
+            Change = SwitchoverClient.Change(move.Plan),
             Summary = Summary,
 
             // Piped into Complete-PgSwitchover, a failed rollback would make the move final.

@@ -1,0 +1,17 @@
+namespace PgCluster.Client;
+
+/// <summary>The sentences about a planned failover that cmdlets and commands share.</summary>
+internal static class FailoverText
+{
+    public static string Change(OperationPlan plan) =>
+        $"{(plan.Forced ? "FORCED: move" : "Move")} the primary of cluster '{plan.Cluster}'{From(plan)} to {plan.To}"
+        + (plan.Candidates.FirstOrDefault(c => c.Node == plan.To)?.Reasons is [_, ..] reasons ? $" ({string.Join("; ", reasons)})" : "")
+        + $": {CountSteps(plan)}{(plan.Forecast is null ? "" : $"; {plan.Forecast}")}";
+
+    public static string From(OperationPlan plan) => plan.From is null ? "" : $" from {plan.From}";
+
+    public static string CountSteps(OperationPlan plan) =>
+        $"{plan.Steps.Count} steps" + (plan.Steps.FirstOrDefault(s => s.PointOfNoReturn) is { } last
+            ? $", point of no return at step {last.Number} ({last.Name})"
+            : "");
+}
