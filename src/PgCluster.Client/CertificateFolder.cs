@@ -9,17 +9,17 @@ using PgCluster.Engine.Access;
 
 namespace PgCluster.Client;
 
-/// <summary>Somebody who is to have a certificate.</summary>
-/// <param name="Name">Its common name, and the name of its folder.</param>
-/// <param name="Role">What the configuration lets it do.</param>
-/// <param name="Hosts">Where it serves.</param>
+/// <summary>A host or user that needs a certificate.</summary>
+/// <param name="Name">The name of its folder, and its default common name.</param>
+/// <param name="Role">Its role according to the configuration.</param>
+/// <param name="Hosts">The addresses at which it serves.</param>
 internal sealed record CertificateHolder(string Name, string Role, IReadOnlyList<string> Hosts)
 {
     /// <summary>The certificate's common name.</summary>
     public string Subject { get; init; } = Name;
 }
 
-/// <summary>A folder with a cluster's CA, and below it one for each host or person.</summary>
+/// <summary>A folder with a cluster's CA, and a subfolder for each host or user.</summary>
 internal sealed class CertificateFolder(ClusterConfig config, string path, TimeProvider time)
 {
     /// <inheritdoc cref="CertificateAuthority.DefaultDays"/>
@@ -39,7 +39,7 @@ internal sealed class CertificateFolder(ClusterConfig config, string path, TimeP
 
     /// <summary>The hosts and operators of the configuration, and <paramref name="readers"/>: each a name, or name=host.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>: a name does not do, or a reader could do more than read.
+    /// <see cref="Reason.InvalidArgument"/>: a name is invalid, or a reader could do more than read.
     /// </exception>
     public IReadOnlyList<CertificateHolder> Holders(IEnumerable<string> readers)
     {
@@ -70,9 +70,10 @@ internal sealed class CertificateFolder(ClusterConfig config, string path, TimeP
     }
 
     /// <summary>
-    /// Writes what is missing, with a new CA where there is none. With <paramref name="renew"/> certificates are replaced; the CA never is.
+    /// Writes the missing certificates, and creates a CA if there is none. <paramref name="renew"/> replaces certificates, but never the
+    /// CA.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: what is in the folder cannot be used.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: the folder's contents cannot be used.</exception>
     /// <exception cref="IOException">A file cannot be written.</exception>
     public IReadOnlyList<ClusterCertificate> Issue(IReadOnlyList<CertificateHolder> holders, TimeSpan lifetime, bool renew)
     {
@@ -129,7 +130,7 @@ internal sealed class CertificateFolder(ClusterConfig config, string path, TimeP
                     $"{path} contains certificates but no CA; restore ca.pem and ca.key, or use an empty folder to create a new CA", path);
             }
 
-            // A name of its own tells it from the one that it replaces.
+            // A unique name distinguishes the CA from the one that it replaces.
             using var made = new CertificateAuthority(
                 time, $"PgCluster {_config.Name[..Math.Min(_config.Name.Length, 40)]} {RandomNumberGenerator.GetHexString(8)}");
             Write(_caKeyFile, made.ExportKey(), Private, replace: false);

@@ -2,25 +2,20 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Client;
 
-/// <summary>How much a line of a log matters.</summary>
 internal enum ClientLogLevel
 {
-    /// <summary>For those who look for a fault.</summary>
     Debug = 0,
 
-    /// <summary>What is being done.</summary>
     Information,
 
-    /// <summary>Unexpected, but it goes on. Never an error: those are the results of the calls.</summary>
+    /// <summary>The highest level. Errors are not logged, because the calls report them.</summary>
     Warning,
 }
 
-/// <summary>Takes the log of a connection, from any thread; must not wait and must not throw.</summary>
-/// <param name="level">How much it matters.</param>
-/// <param name="text">The line.</param>
+/// <summary>Receives a connection's log on any thread. It must not block or throw.</summary>
 internal delegate void ClientLog(ClientLogLevel level, string text);
 
-/// <summary>Leads the log of the rooms below to a <see cref="ClientLog"/>: no package's type is in this room's surface.</summary>
+/// <summary>Forwards the logs of the lower layers to a <see cref="ClientLog"/>, so that callers need no logging package.</summary>
 internal sealed class ClientLoggerFactory(ClientLog log) : ILoggerFactory
 {
     public ILogger CreateLogger(string categoryName) => new Logger(log);

@@ -2,10 +2,10 @@ using PgCluster.Adapters.Toml;
 
 namespace PgCluster.Client;
 
-/// <summary>Reads and writes configurations for those who know no package: cmdlets and command line.</summary>
+/// <summary>Gives cmdlets and commands access to the configuration without exposing the types of any package.</summary>
 internal static class ClusterConfiguration
 {
-    /// <summary>Environment variable that names the configuration file when nobody else does.</summary>
+    /// <summary>The environment variable that names the default configuration file.</summary>
     public const string FileVariable = "PGCLUSTER_CONFIG_FILE";
 
     /// <summary>True when the environment names a configuration file or a cluster.</summary>
@@ -17,7 +17,7 @@ internal static class ClusterConfiguration
         ConfigSchema.Options.Where(o => !o.IsInArray)
             .Select(o => (o.Path, (o.DefaultText ?? "").Trim('[', ']').Replace("\"", "", StringComparison.Ordinal), o.Help));
 
-    /// <summary>The names in a file. Nobody is asked.</summary>
+    /// <summary>Reads the names in a file, without contacting the cluster.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
     public static (string Cluster, IEnumerable<string> Nodes, IEnumerable<string> Poolers) ReadNames(string configFile)
     {

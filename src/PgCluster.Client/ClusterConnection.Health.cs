@@ -9,12 +9,12 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;
 
-// How well the nodes and the cluster are. Nothing here changes anything.
+// Read-only health queries.
 internal sealed partial class ClusterConnection
 {
     /// <summary>
-    /// Each node's health in three views: looked at now by this caller, agreed on by the observers, decided by an administrator. Waits
-    /// until each observer has written again, at most two of their rounds. Without the store the consensus is Unknown.
+    /// Each node's health as probed by this caller, as agreed by the observers, and as set by an operator. Waits up to two rounds for each
+    /// observer's next report. Without etcd, the consensus is Unknown.
     /// </summary>
     public async Task<IReadOnlyList<NodeHealth>> GetNodeHealthAsync(CancellationToken cancellationToken)
     {
@@ -27,8 +27,8 @@ internal sealed partial class ClusterConnection
         return HealthRows.Nodes(site.Config, await looking, await reading, await suspended);
     }
 
-    /// <summary>Who has a vote on the nodes' health, how many are needed and who is missing.</summary>
-    /// <exception cref="PgClusterException">The store does not answer.</exception>
+    /// <summary>The health observers, the required number of votes, and the missing observers.</summary>
+    /// <exception cref="PgClusterException">etcd does not respond.</exception>
     public async Task<QuorumStatus> GetQuorumAsync(CancellationToken cancellationToken)
     {
         Require(ManagerCapability.Agents, "the vote of the health observers");
@@ -37,10 +37,10 @@ internal sealed partial class ClusterConnection
     }
 
     /// <summary>
-    /// A node to read from, see <see cref="ReadRouter"/>. It is healthy here when three looks in a row find it well; one whose looks failed
-    /// three times within a minute, as seen by this connection, is avoided. Without any limit asked for, failover.max_lag holds.
+    /// Selects a node to read from; see <see cref="ReadRouter"/>. A node is healthy after three consecutive successful probes. It is
+    /// avoided if three of this connection's probes failed within a minute. If the request has no limit, failover.max_lag applies.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, saying of each node why not.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, with the reason for each node.</exception>
     public async Task<SyncedNode> FindReadNodeAsync(ReadRequest request, CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
@@ -54,7 +54,7 @@ internal sealed partial class ClusterConnection
         var trackers = site.Config.Nodes.ToDictionary(n => n.Name, n => new NodeHealthTracker(n.Name, _time), StringComparer.Ordinal);
         for (var look = 0; look < NodeHealthTracker.Threshold; look++)
         {
-            // Who failed is not asked again: a dead host costs the budget once.
+            // A node that failed is not probed again, so a dead host costs only one timeout.
             foreach (var probe in await site.Prober.ProbeAsync(
                 site.Config.Nodes.Where(n => trackers[n.Name].State == HealthState.Unknown), cancellationToken))
             {
@@ -81,8 +81,7 @@ internal sealed partial class ClusterConnection
     }
 
     /// <summary>
-    /// Looks at everything that the cluster's health and its next failover depend on; changes nothing. What does not answer is a check that
-    /// says so.
+    /// Checks the cluster's health and its readiness for a failover. An unreachable component is reported as a check result.
     /// </summary>
     public Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken) =>
         EvaluateAsync(_ => true, TrialScope.All, cancellationToken);
@@ -171,7 +170,6 @@ internal sealed partial class ClusterConnection
             : null;
     }
 
-    /// <summary>The way to the nodes' logs and to their test messages.</summary>
     public async Task<ClusterDiagnostics> GetDiagnosticsAsync(CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
@@ -195,7 +193,7 @@ internal sealed partial class ClusterConnection
         }
         catch (PgClusterException)
         {
-            // What this caller sees is worth showing also when nobody can say what the others do.
+            // This caller's probes are useful even without the consensus.
             return null;
         }
     }
@@ -209,7 +207,7 @@ internal sealed partial class ClusterConnection
         }
         catch (PgClusterException)
         {
-            // The store's health is a check of its own.
+            // A separate check reports the health of etcd.
             return null;
         }
     }
@@ -226,7 +224,7 @@ internal sealed partial class ClusterConnection
         }
     }
 
-    /// <summary>How far each agent's clock is off at least: what it says lies before the question or after the answer.</summary>
+    /// <summary>A lower bound of each agent's clock offset: how far its timestamp is before the request or after the response.</summary>
     private async Task<IReadOnlyDictionary<string, TimeSpan>> ReadClocksAsync(ClusterSite site, CancellationToken cancellationToken)
     {
         var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>

@@ -12,8 +12,7 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Client;
 
 /// <summary>
-/// An open cluster: everything cmdlets and the command line do goes through here. Safe for any number of calls at a time. Errors are
-/// <see cref="PgClusterException"/>.
+/// An open cluster, through which all cmdlets and commands work. It is thread-safe. Errors are <see cref="PgClusterException"/>.
 /// </summary>
 internal sealed partial class ClusterConnection : IAsyncDisposable
 {
@@ -67,15 +66,15 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>How long a pause of a pooler lasts at most, unless its holder says otherwise.</summary>
     public TimeSpan PauseExpiry => _file.Failover.PauseExpiry;
 
-    /// <summary>Names of the nodes as they were known last, for completion: without asking anybody.</summary>
+    /// <summary>The last known node names, for completion. Sends no request.</summary>
     public IReadOnlyList<string> NodeNames => _sites.Last.Config.Nodes.Select(n => n.Name).ToArray();
 
     /// <summary>Names of the poolers of the configuration, for completion.</summary>
     public IReadOnlyList<string> PoolerNames => [.. _sites.Last.Config.Poolers.Select(p => p.Name)];
 
     /// <summary>
-    /// libpq URI of the way applications take: the first pooler of an application host, else the first of all; to the agents' own database,
-    /// as their role, with its password of postgres.password_file.
+    /// The libpq URI of the applications' route: the first pooler of an application host, or else the first pooler. It uses the agents'
+    /// database and role, and the password in postgres.password_file.
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PoolerNotFound"/>: the configuration has no pooler.</exception>
     public string ClientUri
@@ -100,7 +99,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         return ClientUri;
     }
 
-    /// <summary>Opens a cluster. Asks nobody: what does not answer shows in the calls.</summary>
+    /// <summary>Opens a cluster without connecting. Connection errors appear in later calls.</summary>
     /// <param name="configFile">Path of its configuration file; null to use environment and defaults only.</param>
     /// <param name="overrides">Options that outrank environment and file, by path, for example failover.pause_timeout.</param>
     /// <param name="time">The clock; null for the system's.</param>
@@ -112,7 +111,6 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             ClusterConfiguration.Load(configFile, overrides), time ?? TimeProvider.System,
             log is null ? NullLoggerFactory.Instance : new ClientLoggerFactory(log));
 
-    /// <summary>The cluster at a glance.</summary>
     public async Task<ClusterSummary> GetClusterAsync(CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
@@ -146,10 +144,10 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether every acknowledged commit would outlive the loss of each node, or of each failure domain: elections held on paper, by the
-    /// rule of the real ones.
+    /// Tests whether every acknowledged commit would survive the loss of each node or failure domain, by simulating elections with the real
+    /// election rule.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NoPrimary"/>, or the store does not answer.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.NoPrimary"/>, or etcd does not respond.</exception>
     public async Task<IReadOnlyList<DurabilityVerdict>> TestDurabilityAsync(DurabilityScope scope, CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
@@ -183,7 +181,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Names of the nodes there are now: asks the store, and no agent. While it does not answer they are those that were known last.
+    /// Reads the node names from etcd, without contacting an agent. Returns the last known names if etcd does not respond.
     /// </summary>
     public async Task<IReadOnlyList<string>> GetNodeNamesAsync(CancellationToken cancellationToken) =>
         [.. (await _sites.NowAsync(cancellationToken)).Config.Nodes.Select(n => n.Name)];
@@ -196,9 +194,9 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         return [.. poolers.Select(one => one.Pooler)];
     }
 
-    /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
-    /// <param name="actor">user@host of who asks.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
+    /// <summary>Returns a node to service. The result is its suspension, or null if it was in service.</summary>
+    /// <param name="actor">user@host of the caller.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or an etcd error.</exception>
     public async Task<NodeSuspension?> ResumeNodeAsync(string node, string actor, CancellationToken cancellationToken)
     {
         var config = (await _sites.NowAsync(cancellationToken)).Config;
@@ -208,10 +206,10 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             : await NodeSuspensions.ResumeAsync(_store, config, Named(node), actor, _time, cancellationToken);
     }
 
-    /// <summary>The suspension that holds and that another one, or its end, would take the place of; null when none does.</summary>
-    /// <param name="actor">user@host of who asks.</param>
-    /// <param name="force">Whether it may be somebody else's.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it is somebody else's, and this is not forced.</exception>
+    /// <summary>The active suspension that a suspend or resume would replace; null if there is none.</summary>
+    /// <param name="actor">user@host of the caller.</param>
+    /// <param name="force">True to accept another owner's suspension.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it has another owner, and force is false.</exception>
     public async Task<ClusterSuspension?> FindSuspensionAsync(string actor, bool force, CancellationToken cancellationToken)
     {
         Require(ManagerCapability.Agents, "maintenance mode", ManagerTask.Suspend);
@@ -221,14 +219,15 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Suspends the automatic failover: it ends by itself. Returns when the leader's guard is off, and its agent can be stopped.
+    /// Suspends automatic failover for a limited time. Returns when the leader's software watchdog is off, so that its agent can be
+    /// stopped.
     /// </summary>
     /// <param name="length">For how long: 1 s to 7 days.</param>
-    /// <param name="owner">user@host of who asks.</param>
-    /// <param name="force">Whether it may take the place of somebody else's suspension.</param>
+    /// <param name="owner">user@host of the caller.</param>
+    /// <param name="force">True to replace another owner's suspension.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: somebody else has suspended it;
-    /// <see cref="Reason.StepTimeout"/>: it is suspended, and the leader has not heard of it; or why the store does not do it.
+    /// <see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: another owner has suspended it;
+    /// <see cref="Reason.StepTimeout"/>: it is suspended, and the leader has not confirmed that; or an etcd error.
     /// </exception>
     public async Task<ClusterSuspension> SuspendAsync(
         TimeSpan length, string why, string owner, bool force, CancellationToken cancellationToken)
@@ -241,9 +240,9 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>Ends a suspension early; null when there was none.</summary>
-    /// <param name="actor">user@host of who asks.</param>
-    /// <param name="force">Whether it may be somebody else's.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it is somebody else's, and this is not forced.</exception>
+    /// <param name="actor">user@host of the caller.</param>
+    /// <param name="force">True to accept another owner's suspension.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it has another owner, and force is false.</exception>
     public async Task<ClusterSuspension?> ResumeAsync(string actor, bool force, CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);
@@ -251,7 +250,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             site.Scope, () => Suspension.EndAsync(_store, _file, actor, force, _time, cancellationToken), cancellationToken);
     }
 
-    /// <summary>Who would lead next if the leader were lost now: asks every agent and changes nothing.</summary>
+    /// <summary>Simulates the election that would follow the loss of the leader. Queries every agent and changes nothing.</summary>
     public async Task<ElectionOutlook> RehearseElectionAsync(CancellationToken cancellationToken)
     {
         Require(ManagerCapability.Elections, "an election");
@@ -273,17 +272,15 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         };
     }
 
-    /// <summary>
-    /// Adds the report of an operation that was not run by this connection itself to the history, as far as the store can be reached.
-    /// </summary>
+    /// <summary>Adds the report of an operation that ran outside this connection to the history, if etcd is reachable.</summary>
     internal Task RecordAsync(OperationReport report) => OperationHistory.TryAddAsync(_store, report, _file.Failover.UndoTimeout, _time);
 
     /// <summary>
-    /// Has the leader adjust the roles at once, as it does by itself every roles.adjustment_interval; returns what was changed. With
+    /// Has the leader adjust the roles at once, as it does automatically every roles.adjustment_interval; returns what was changed. With
     /// <see cref="RoleAdjustmentRequest.PlanOnly"/> nothing is changed, and the plan says what would be.
     /// </summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.NoPrimary"/>: nobody leads. <see cref="Reason.InvalidConfiguration"/>: the roles are the operator's
+    /// <see cref="Reason.NoPrimary"/>: there is no leader. <see cref="Reason.InvalidConfiguration"/>: the roles are the operator's
     /// (synchronous.mode manual). <see cref="Reason.PlanStale"/>: the leader has changed meanwhile.
     /// </exception>
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
@@ -296,15 +293,14 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits until all of the nodes are what is asked for at the same time, and gives them as they are then. Looks about twice a second;
-    /// the nodes may be down, and so may etcd, until the time is over.
+    /// Waits until all the nodes meet the condition at the same time, and returns them. Polls about twice a second, and tolerates
+    /// unavailable nodes and etcd until the timeout.
     /// </summary>
-    /// <param name="names">The nodes; null for all there are, at each look anew.</param>
-    /// <param name="condition">What for.</param>
+    /// <param name="names">Null for all nodes that are members at each poll.</param>
     /// <param name="timeout">How long: 1 ms to 7 days.</param>
-    /// <param name="looked">Told after each look what each node lacks; null for nobody.</param>
+    /// <param name="looked">Receives each node's readiness after every poll; may be null.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.NodeNotReady"/>, saying of each node that is missing what it lacks; <see cref="Reason.NodeNotFound"/>;
+    /// <see cref="Reason.NodeNotReady"/>, with the reason for each node; <see cref="Reason.NodeNotFound"/>;
     /// <see cref="Reason.InvalidArgument"/>.
     /// </exception>
     public async Task<IReadOnlyList<ClusterNode>> WaitForNodesAsync(
@@ -331,7 +327,6 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>Closes every connection.</summary>
     public async ValueTask DisposeAsync()
     {
         _patroni?.Dispose();

@@ -8,12 +8,12 @@ namespace PgCluster.Client;
 
 /// <summary>The logs of several nodes.</summary>
 /// <param name="Entries">In order of time.</param>
-/// <param name="Notes">What is missing in them, and why.</param>
+/// <param name="Notes">Descriptions of the gaps in the entries, with their causes.</param>
 /// <param name="Failures">One for each node that gave no answer.</param>
 internal sealed record ClusterLog(
     IReadOnlyList<ClusterLogEntry> Entries, IReadOnlyList<string> Notes, IReadOnlyList<PgClusterException> Failures);
 
-/// <summary>Asks all machines of a cluster at once for what only they can say.</summary>
+/// <summary>Queries all hosts of a cluster in parallel for their local diagnostics.</summary>
 internal sealed class ClusterDiagnostics
 {
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
@@ -25,7 +25,6 @@ internal sealed class ClusterDiagnostics
     internal ClusterDiagnostics(ClusterConfig config, GrpcClusterPeers peers, TimeProvider time) =>
         (_config, _peers, _time) = (config, peers, time);
 
-    /// <summary>The names of the nodes.</summary>
     public IReadOnlyList<string> Nodes => [.. _config.Nodes.Select(n => n.Name)];
 
     /// <summary>The names in <c>[[notifications]]</c>.</summary>
@@ -97,7 +96,7 @@ internal sealed class ClusterDiagnostics
             }
             catch (PgClusterException)
             {
-                // Who does not answer has a check of its own.
+                // A separate check reports a daemon that does not respond.
                 return [];
             }
         }

@@ -6,7 +6,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;
 
-/// <summary>A cluster with the nodes it had at one moment, and the ways to them.</summary>
+/// <summary>A snapshot of a cluster's members, with the connections to them.</summary>
 internal sealed class ClusterSite : IAsyncDisposable
 {
     public ClusterSite(ClusterConfig config, IClusterStore store, TimeProvider time)
@@ -18,8 +18,8 @@ internal sealed class ClusterSite : IAsyncDisposable
         Observer = new ClusterObserver(Scope);
         Daemons = new DaemonControl(Peers, new DaemonObserver(Peers, config, time), time);
 
-        // The budget of asking an agent and not that of the observers: a process that has only just begun is slow at its first call, and
-        // would call everybody dead.
+        // Uses the timeout of agent calls, not that of the observers. The first call of a new process is slow, and would report every node
+        // as down.
         Prober = new NodeProber(Peers, config, config.Failover.HealthCheckTimeout, time);
         Health = new HealthReader(store, config, time);
         Servers = new ServerProbe(config, time);

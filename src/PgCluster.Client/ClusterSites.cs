@@ -1,8 +1,8 @@
 namespace PgCluster.Client;
 
 /// <summary>
-/// The cluster as its nodes are now: reads its members and its policy before each use. While the store does not answer, the nodes are
-/// those that were known last, and it is not asked again for a moment, so that whoever can do without it does not wait each time.
+/// Reads a cluster's members and policy before each use. If etcd does not respond, the last known members apply, and etcd is skipped
+/// briefly so that calls that can work without it do not each wait.
 /// </summary>
 internal sealed class ClusterSites : IAsyncDisposable
 {
@@ -14,7 +14,7 @@ internal sealed class ClusterSites : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly SemaphoreSlim _gate = new(1, 1);
 
-    // A call that began with the nodes before goes on with them.
+    // Old snapshots stay open for the calls that still use them.
     private readonly List<ClusterSite> _all = [];
     private IReadOnlyDictionary<string, string>? _policy;
     private long? _silentSince;
@@ -29,10 +29,10 @@ internal sealed class ClusterSites : IAsyncDisposable
         _all.Add(Last);
     }
 
-    /// <summary>With the nodes as they were known last.</summary>
+    /// <summary>The last known members.</summary>
     public ClusterSite Last { get; private set; }
 
-    /// <summary>With the nodes there are now.</summary>
+    /// <summary>Reads the current members.</summary>
     public async Task<ClusterSite> NowAsync(CancellationToken cancellationToken)
     {
         await _gate.WaitAsync(cancellationToken);

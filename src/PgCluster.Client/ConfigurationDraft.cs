@@ -4,9 +4,7 @@ using PgCluster.Adapters.Toml;
 
 namespace PgCluster.Client;
 
-/// <summary>
-/// A configuration to be written: what every cluster has to say for itself. Addresses are name=host:port, name=host or just a host.
-/// </summary>
+/// <summary>The cluster-specific values of a new configuration. Addresses are name=host:port, name=host or host.</summary>
 internal sealed record ConfigurationDraft
 {
     public required string Name { get; init; }
@@ -20,7 +18,7 @@ internal sealed record ConfigurationDraft
     /// <summary>Client URLs of etcd; null for the default.</summary>
     public IReadOnlyList<string>? EtcdEndpoints { get; init; }
 
-    /// <summary>Port of the agents' API on each node, and of the keeper on each host that has only a pooler.</summary>
+    /// <summary>Port of the agents' API on each node, and of the controller on each host that has only a pooler.</summary>
     public required int AgentPort { get; init; }
 
     /// <summary>Port of the agents' HTTP endpoints on each node.</summary>
@@ -37,7 +35,7 @@ internal sealed record ConfigurationDraft
         var poolers = Poolers?.Select(p => Place.Parse(p, "pooler", 6432)).ToArray()
             ?? [.. nodes.Select(n => new Place(n.Name, n.Host, 6432))];
 
-        // Written as a file and read back: what is checked is what whoever uses the file will meet.
+        // The text is parsed again, so that validation sees exactly what a reader of the file will.
         var toml = new StringBuilder();
         foreach (var node in nodes)
         {

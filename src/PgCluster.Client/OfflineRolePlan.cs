@@ -2,11 +2,10 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Client;
 
-/// <summary>Role plans on paper: members from wherever they come, and nobody is asked.</summary>
+/// <summary>Plans roles for the given members, without contacting a cluster.</summary>
 internal static class OfflineRolePlan
 {
     /// <summary>Reads members from a JSON file.</summary>
-    /// <param name="cancellationToken">Ends the reading.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: it cannot be read, or holds no members.</exception>
     public static async Task<IReadOnlyList<RoleMember>> ReadFileAsync(string path, CancellationToken cancellationToken)
     {
@@ -29,19 +28,15 @@ internal static class OfflineRolePlan
     public static IReadOnlyList<RoleMember> Read(string json) => RoleMemberReader.Read(json);
 
     /// <summary>Reads one member from its fields.</summary>
-    /// <param name="fields">Names and values.</param>
-    /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidArgument"/>: a field is not known or has no value that it can have.
-    /// </exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a field is unknown or has an invalid value.</exception>
     public static RoleMember Read(IEnumerable<KeyValuePair<string, object?>> fields) => RoleMemberReader.Read(fields);
 
-    /// <summary>A node of a cluster as one look at it shows it.</summary>
     public static RoleMember Read(ClusterNode node) => RoleMemberReader.Of(node);
 
     /// <param name="handover">The member that is to leave; null to balance the cluster.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.NoPrimary"/>, <see cref="Reason.SplitBrain"/>,
-    /// <see cref="Reason.NodeNotFound"/>: these members make no cluster that could be planned for.
+    /// <see cref="Reason.NodeNotFound"/>: the members do not form a valid cluster.
     /// </exception>
     public static RolePlan Plan(IReadOnlyList<RoleMember> members, RoleRequest request, string? handover) =>
         handover is null

@@ -20,7 +20,7 @@ internal sealed class PoolerClient(ClusterConfig file, ClusterSites sites, TimeP
         }
         catch (OperationCanceledException)
         {
-            // The caller is gone; whether the pause came to be is not known.
+            // The caller cancelled, and the pause may or may not have taken effect.
             using var budget = new CancellationTokenSource(file.Failover.ResumeTimeout, time);
             await ((Task)keeper.ResumeAsync(id, budget.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
@@ -33,23 +33,23 @@ internal sealed class PoolerClient(ClusterConfig file, ClusterSites sites, TimeP
     public Task<bool> ResumeAsync(PoolerInfo pooler, string? leaseId, CancellationToken cancellationToken) =>
         sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).ResumeAsync(leaseId, cancellationToken);
 
-    /// <summary>What a restart of a pooler under its clients would find; changes nothing.</summary>
+    /// <summary>Plans an online restart of a pooler. Changes nothing.</summary>
     /// <param name="pooler">A row of <see cref="ClusterConnection.GetPoolersAsync"/>.</param>
-    /// <param name="mayDrop">Whether clients that PgBouncer does not hand over, those under TLS, may be dropped.</param>
+    /// <param name="mayDrop">True to allow dropping TLS clients, which PgBouncer cannot transfer.</param>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.PreflightFailed"/> and others: it may not, and what to do instead.
+    /// <see cref="Reason.PreflightFailed"/> and others: the restart is refused, with a remedy.
     /// </exception>
     public Task<PoolerRestart> PlanRestartAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
         sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: true, cancellationToken);
 
     /// <summary>
-    /// Has a new process of the same program take a pooler's connections over from the running one. What was begun comes to its end, also
-    /// when the caller goes away.
+    /// Transfers a pooler's connections to a new process of the same program. A restart that has begun completes even if the caller
+    /// disconnects.
     /// </summary>
     /// <inheritdoc cref="PlanRestartAsync"/>
     /// <exception cref="PgClusterException">
-    /// As <see cref="PlanRestartAsync"/>; <see cref="Reason.LockHeld"/>: it is paused; <see cref="Reason.RolledBack"/>: the old
-    /// process still runs; <see cref="Reason.NeedsOperator"/>: no process runs.
+    /// As <see cref="PlanRestartAsync"/>; <see cref="Reason.LockHeld"/>: it is paused; <see cref="Reason.RolledBack"/>: the old process
+    /// still runs; <see cref="Reason.NeedsOperator"/>: no process runs.
     /// </exception>
     public Task<PoolerRestart> RestartAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
         sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: false, cancellationToken);

@@ -4,7 +4,7 @@ using PgCluster.Adapters.Grpc;
 
 namespace PgCluster.Client;
 
-/// <summary>How a configuration says that the store is reached.</summary>
+/// <summary>Builds the etcd connection options from a configuration.</summary>
 internal static class StoreOptions
 {
     /// <summary>Reads the password file too.</summary>

@@ -4,7 +4,6 @@ using PgCluster.Agent.Commands;
 
 namespace PgCluster.Agent.Backups;
 
-/// <summary><c>pgcluster backups</c>.</summary>
 internal static class BackupCommand
 {
     /// <summary>Prints progress to standard error.</summary>

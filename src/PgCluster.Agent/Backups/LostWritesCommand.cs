@@ -3,7 +3,6 @@ using PgCluster.Agent.Commands;
 
 namespace PgCluster.Agent.Backups;
 
-/// <summary><c>pgcluster lost-writes</c>.</summary>
 internal static class LostWritesCommand
 {
     public static Command Create()

@@ -1,6 +1,6 @@
 namespace PgCluster.Agent.Commands;
 
-/// <summary>Who runs this process, as histories and locks name them.</summary>
+/// <summary>The user@host of this process, as recorded in the history and in locks.</summary>
 internal static class Caller
 {
     public static string Name => $"{Environment.UserName}@{Environment.MachineName}";

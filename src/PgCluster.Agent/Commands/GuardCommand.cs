@@ -3,12 +3,12 @@ using PgCluster.Agent.Daemons;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster guard DATA_DIRECTORY</c>: what an agent starts beside itself. No command of people, so it is in no help.</summary>
+/// <summary><c>pgcluster guard DATA_DIRECTORY</c>: the software watchdog. Only an agent starts it, so the help omits it.</summary>
 internal static class GuardCommand
 {
     public const string Name = "guard";
 
-    /// <summary>How this very program is started as a guard, before the data directory.</summary>
+    /// <summary>The command line that starts this program as the software watchdog, without the data directory.</summary>
     public static IReadOnlyList<string> Line => [.. OwnProgram.Words, Name];
 
     public static async Task<int> RunAsync(string dataDirectory)

@@ -3,7 +3,6 @@ using System.Globalization;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster history</c>.</summary>
 internal static class HistoryCommand
 {
     public static Command Create()

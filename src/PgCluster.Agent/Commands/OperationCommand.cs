@@ -11,7 +11,7 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
     public static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Do not ask for confirmation." };
     public static readonly Option<string> Why = WhyOption("");
 
-    /// <summary>What is asked without --yes; null for nothing.</summary>
+    /// <summary>The confirmation question, which --yes skips; null for none.</summary>
     public string? Question { get; init; }
 
     /// <summary>True when a plan with nothing to do is shown, and is no error.</summary>
@@ -19,13 +19,13 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
 
     public Action<OperationPlan, bool> ShowPlan { get; init; } = OperationOutput.ShowPlan;
 
-    /// <summary>Writers that run meanwhile, and measure the gap that they see; null for none.</summary>
+    /// <summary>Test writers that measure the write gap during the operation; null for none.</summary>
     public Func<WriteGapOptions>? Writers { get; init; }
 
     public Action<OperationReport, WriteGapReport?> ShowJson { get; init; } = (report, _) =>
         Output.Json(report, OutputJson.Indented.OperationReport);
 
-    /// <summary>How it ended, in a sentence.</summary>
+    /// <summary>The outcome in one sentence.</summary>
     public Func<OperationReport, string> Summary { get; init; } = report => $"{report.Outcome} in {report.DurationSeconds:0.000} s.";
 
     /// <summary>Creates <c>--reason</c>, with its former spelling <c>--why</c>.</summary>

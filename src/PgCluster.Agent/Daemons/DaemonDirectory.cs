@@ -15,13 +15,12 @@ internal sealed class DaemonDirectory(ClusterConfig config)
 
     private readonly string _root = Path.Combine(config.Agent.HandoffDirectory, config.Name);
 
-    /// <summary>Whether there is one.</summary>
+    /// <summary>True if a handoff directory is configured.</summary>
     public bool IsThere => config.Agent.HandoffDirectory.Length > 0;
 
-    /// <summary>A daemon's own.</summary>
+    /// <summary>The subdirectory of one daemon.</summary>
     public string Of(string daemon) => Path.Combine(_root, daemon);
 
-    /// <summary>Writes a record.</summary>
     public void Write(ClusterDaemon daemon)
     {
         if (IsThere)
@@ -33,7 +32,7 @@ internal sealed class DaemonDirectory(ClusterConfig config)
     /// <summary>The record of a process; null when it has none.</summary>
     public ClusterDaemon? Find(string daemon, int pid) => IsThere ? Read(File(daemon, pid, RecordSuffix)) : null;
 
-    /// <summary>Every record whose process is there, or is not expected to be.</summary>
+    /// <summary>The records of running processes, and of those that failed to start or only tested the handoff.</summary>
     public IReadOnlyList<ClusterDaemon> Read() => !IsThere || !Directory.Exists(_root)
         ? []
         : [
@@ -41,7 +40,7 @@ internal sealed class DaemonDirectory(ClusterConfig config)
                 .Where(d => IsOver(d) || new ProcessIdentity(d.Pid, d.StartTicks).IsRunning)
         ];
 
-    /// <summary>Deletes what processes that are gone have left of a daemon.</summary>
+    /// <summary>Deletes the records and orders of a daemon's processes that have exited.</summary>
     public void Sweep(string daemon)
     {
         foreach (var gone in Records(Of(daemon)).Where(d => !new ProcessIdentity(d.Pid, d.StartTicks).IsRunning))
@@ -51,7 +50,7 @@ internal sealed class DaemonDirectory(ClusterConfig config)
         }
     }
 
-    /// <summary>Leaves an order for a process, which is signalled after that.</summary>
+    /// <summary>Writes an order for a process. The caller signals the process afterwards.</summary>
     public void WriteOrder(ClusterDaemon daemon, DaemonOrder order) =>
         DurableFile.Replace(File(daemon.Name, daemon.Pid, ".order"), order.ToJson(), OwnersOnly, null, flush: false);
 
@@ -73,7 +72,7 @@ internal sealed class DaemonDirectory(ClusterConfig config)
 
     private static bool IsOver(ClusterDaemon daemon) => daemon.State is DaemonState.Failed or DaemonState.Rehearsed;
 
-    /// <summary>What can be read: directories of other users cannot.</summary>
+    /// <summary>Skips unreadable directories, such as those of other users.</summary>
     private static IEnumerable<ClusterDaemon> Records(string directory)
     {
         string[] files;

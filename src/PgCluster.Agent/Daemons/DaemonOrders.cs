@@ -7,7 +7,7 @@ using PgCluster.Engine.Features.MajorUpgrade;
 namespace PgCluster.Agent.Daemons;
 
 /// <summary>
-/// What this process was told to do: by whoever calls its keeper, or by a SIGHUP, which without an order beside it means to be followed
+/// Executes the orders that this process receives by gRPC or SIGHUP. A SIGHUP without an order file requests an in-place upgrade
 /// (<c>systemctl reload</c>).
 /// </summary>
 internal sealed partial class DaemonOrders(OwnRecord own, DaemonDirectory directory, ILogger logger) : IDisposable
@@ -16,13 +16,13 @@ internal sealed partial class DaemonOrders(OwnRecord own, DaemonDirectory direct
     private PosixSignalRegistration? _signal;
     private DaemonOrder? _last;
 
-    /// <summary>How long connections may go on after the last order; null when it did not say.</summary>
+    /// <summary>The drain timeout of the last order; null if it had none.</summary>
     public TimeSpan? DrainTimeout => _last?.DrainTimeout;
 
-    /// <summary>Lets what clients have begun come to its end, until the token ends the wait.</summary>
+    /// <summary>Waits for running client requests to finish, until cancelled.</summary>
     public Func<CancellationToken, Task> DrainAsync { get; set; } = _ => Task.CompletedTask;
 
-    /// <summary>Hears signals from now on.</summary>
+    /// <summary>Starts handling signals.</summary>
     public void Listen()
     {
         if (directory.IsThere)
@@ -32,8 +32,8 @@ internal sealed partial class DaemonOrders(OwnRecord own, DaemonDirectory direct
         }
     }
 
-    /// <summary>Begins with it.</summary>
-    /// <exception cref="PgClusterException">It may not, or cannot, be done.</exception>
+    /// <summary>Starts executing an order.</summary>
+    /// <exception cref="PgClusterException">The order is refused, or cannot be executed.</exception>
     public void Obey(DaemonOrder order)
     {
         if (DaemonOrderRule.Refusal(own.Now, order.Kind) is { } refusal)
@@ -65,7 +65,7 @@ internal sealed partial class DaemonOrders(OwnRecord own, DaemonDirectory direct
         var order = directory.TakeOrder(own.Now);
         if (order is null && !Console.IsErrorRedirected)
         {
-            // The end of the terminal it runs at.
+            // This SIGHUP means that the terminal was closed.
             return;
         }
 

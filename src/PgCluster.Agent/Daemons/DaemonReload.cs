@@ -30,7 +30,7 @@ internal sealed class DaemonReload(DaemonDirectory directory, TimeProvider time)
         var began = time.GetTimestamp();
         while (time.GetElapsedTime(began) < timeout)
         {
-            // Before the records: the old process may exit as soon as its successor is at work.
+            // Checked before the records are read, because the old process may exit as soon as its successor is active.
             var wasRunning = process.IsRunning;
             var records = directory.Read().Where(d => d.Name == daemon.Name).ToArray();
             var successor = records.FirstOrDefault(d => d.StartedBy == pid && !earlier.Contains(new(d.Pid, d.StartTicks)));

@@ -3,15 +3,15 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Agent.Daemons;
 
-/// <summary>How this process was started, and so how the next one is.</summary>
+/// <summary>The command line of this process, which also starts its successor.</summary>
 internal static class OwnProgram
 {
     /// <summary>Tells a process that its parent has started it as its successor.</summary>
     public const string StartedByVariable = "PGCLUSTER_STARTED_BY";
 
     /// <summary>
-    /// The program's path as it was given, so that what has been installed there since is found: the process's own link would lead to a
-    /// file that is deleted, or, behind a symbolic link, to the old version.
+    /// The program's path as it was given, so that a newly installed version is found. The process's own link in /proc would point to a
+    /// deleted file or, behind a symbolic link, to the old version.
     /// </summary>
     public static string Path { get; } = IsHosted
         ? System.IO.Path.Combine(AppContext.BaseDirectory, "pgcluster.dll")
@@ -24,10 +24,9 @@ internal static class OwnProgram
             ? pid
             : 0;
 
-    /// <summary>The words to start it with, before its arguments.</summary>
+    /// <summary>The command line without the arguments.</summary>
     public static IReadOnlyList<string> Words => IsHosted ? [Environment.ProcessPath!, Path] : [Path];
 
-    /// <summary>The arguments this process was started with.</summary>
     public static IReadOnlyList<string> Arguments => Environment.GetCommandLineArgs()[1..];
 
     private static bool IsHosted => System.IO.Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet";

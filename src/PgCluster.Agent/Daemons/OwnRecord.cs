@@ -3,7 +3,7 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Agent.Daemons;
 
-/// <summary>What this process is, for whoever asks: in its own memory, and in the directory for other processes of the machine.</summary>
+/// <summary>The status record of this process. It is kept in memory, and in the handoff directory for other local processes.</summary>
 internal sealed partial class OwnRecord : IDisposable
 {
     private static readonly TimeSpan BetweenCounts = TimeSpan.FromSeconds(1);
@@ -38,7 +38,6 @@ internal sealed partial class OwnRecord : IDisposable
         _timer = time.CreateTimer(_ => Count(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>As it is now.</summary>
     public ClusterDaemon Now
     {
         get
@@ -50,7 +49,7 @@ internal sealed partial class OwnRecord : IDisposable
         }
     }
 
-    /// <summary>So many clients more are connected, or less.</summary>
+    /// <summary>Adjusts the number of client connections. The count may be negative.</summary>
     public void AddConnections(int count)
     {
         Interlocked.Add(ref _connections, count);
@@ -60,7 +59,6 @@ internal sealed partial class OwnRecord : IDisposable
         }
     }
 
-    /// <summary>Says something else of it from now on.</summary>
     public void Change(Func<ClusterDaemon, ClusterDaemon> change)
     {
         lock (_sync)
@@ -70,12 +68,10 @@ internal sealed partial class OwnRecord : IDisposable
         }
     }
 
-    /// <summary>It does not come to work; the first reason stays.</summary>
+    /// <summary>Records a failure to start. Only the first reason is kept.</summary>
     public void Fail(string why) => Change(d => d.State == DaemonState.Starting ? d with { State = DaemonState.Failed, Error = why } : d);
 
-    /// <summary>
-    /// Leaves it as it is: who reads it sees by the process whether that has ended, and the next daemon of the name sweeps it away.
-    /// </summary>
+    /// <summary>Keeps the file. Readers check whether its process is running, and the next daemon of this name deletes it.</summary>
     public void Dispose()
     {
         _timer.Dispose();

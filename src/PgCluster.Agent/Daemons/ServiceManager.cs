@@ -6,23 +6,23 @@ using PgCluster.Adapters.PgBouncer;
 namespace PgCluster.Agent.Daemons;
 
 /// <summary>
-/// systemd, where it waits for this process's word (Type=notify with NotifyAccess=all): it is told which process is at work, so that the
-/// unit lives on when another one follows.
+/// Notifies systemd (Type=notify with NotifyAccess=all) of the active process, so that the unit survives an in-place upgrade.
 /// </summary>
 internal static class ServiceManager
 {
-    /// <summary>The variable that says where it listens.</summary>
     public const string SocketVariable = "NOTIFY_SOCKET";
 
     private static string? _status;
 
-    /// <summary>Where it listens; null when nobody does.</summary>
+    /// <summary>systemd's notification socket; null if there is none.</summary>
     public static string? Socket { get; private set; }
 
-    /// <summary>The unit this process is part of; null when nobody waits for its word.</summary>
+    /// <summary>The unit of this process; null if systemd expects no notifications.</summary>
     public static string? Unit => Socket is not null && PoolerProcesses.Keeper.Unit is { Length: > 0 } unit ? unit : null;
 
-    /// <summary>Keeps the address to itself: a PostgreSQL that is started from here would tell systemd of its own start and end.</summary>
+    /// <summary>
+    /// Removes the socket from the environment. Otherwise a child PostgreSQL would report its own start and stop to systemd.
+    /// </summary>
     public static void Meet()
     {
         if (Environment.GetEnvironmentVariable(SocketVariable) is { Length: > 0 } socket)
@@ -32,14 +32,14 @@ internal static class ServiceManager
         }
     }
 
-    /// <summary>This process is at work, and the unit's main one.</summary>
+    /// <summary>Reports this process as ready, and as the unit's main process.</summary>
     public static void TellReady() => Tell(string.Create(CultureInfo.InvariantCulture, $"MAINPID={Environment.ProcessId}\nREADY=1"));
 
     /// <summary>
-    /// Another process is the unit's main one. Said by the one that was, too: were it to end before the other one is heard, the unit would
-    /// end with it.
+    /// Reports the successor as the main process. The predecessor sends this too, because the unit would stop if it exited before the
+    /// successor's notification arrived.
     /// </summary>
-    /// <param name="successor">Its id; 0 where it is not known.</param>
+    /// <param name="successor">The process ID; 0 if unknown.</param>
     public static void TellFollowed(int successor)
     {
         if (successor > 0)
@@ -75,7 +75,7 @@ internal static class ServiceManager
         }
         catch (SocketException)
         {
-            // It sees that by itself: the unit does not become active.
+            // systemd detects the failure, because the unit does not become active.
         }
     }
 }

@@ -5,20 +5,18 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Agent.Daemons;
 
-/// <summary>
-/// Starts the process that follows this one, by this one's own program and arguments, and writes down why when it does not come to work.
-/// </summary>
+/// <summary>Starts the successor with this process's program and arguments, and records the reason if it fails to start.</summary>
 internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory directory, ILogger logger)
 {
-    /// <summary>Tells the successor to end where it would become ready.</summary>
+    /// <summary>Tells the successor to exit instead of becoming ready.</summary>
     public const string RehearsalOption = "--rehearse-handoff";
 
     private readonly Lock _sync = new();
     private int _started;
 
-    /// <summary>Starts it; what becomes of it shows in its record.</summary>
+    /// <summary>Starts the successor, whose record shows the result.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.LockHeld"/>: one is at it already. <see cref="Reason.MissingProgram"/>.
+    /// <see cref="Reason.LockHeld"/>: a successor is already starting. <see cref="Reason.MissingProgram"/>.
     /// </exception>
     public void Start(bool rehearse)
     {
@@ -31,7 +29,7 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
                     CultureInfo.InvariantCulture, $"process {_started} is already replacing this daemon")) { Target = own.Now.Name };
             }
 
-            // A session of its own: what ends with this process's does not end with it.
+            // A separate session, so that the successor outlives the session of this process.
             var start = new ProcessStartInfo(
                 "setsid",
                 [
@@ -68,7 +66,7 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
                 _started = _started == process.Id ? 0 : _started;
             }
 
-            // One that has followed this process may end whenever it likes.
+            // The exit of a successor that has already replaced this process is not a failure to start.
             if (own.Now.State != DaemonState.Running || directory.Find(own.Now.Name, process.Id) is { State: not DaemonState.Starting })
             {
                 return;

@@ -8,28 +8,24 @@ using PgCluster.Adapters.Grpc;
 namespace PgCluster.Agent.Grpc;
 
 /// <summary>
-/// How the calls of a server end that a handler does not end well: an error of ours as the status that fits its reason, with the reason's
-/// name in the trailers; what is cut off for a successor or for the end of the process as Unavailable, so that its client asks again. Of
-/// anything else that a handler throws a client hears nothing.
+/// Maps the exceptions of handlers to gRPC statuses. A PgCluster error gets the status of its reason, with the reason's name in the
+/// trailers. A call that a handoff or shutdown interrupts gets Unavailable, so that the client retries. The details of other exceptions are
+/// not sent to the client.
 /// </summary>
-/// <param name="logger">Is told of calls that failed.</param>
-/// <param name="replaced">Ends the calls that still run, though the server does not stop: another process answers from now on.</param>
-/// <param name="streamsReplaced">Ends the open streams for the same reason.</param>
-/// <param name="stopping">The server stops.</param>
+/// <param name="replaced">Cancels the running calls when a successor takes over, although the server keeps running.</param>
+/// <param name="streamsReplaced">Cancels the open streams for the same reason.</param>
+/// <param name="stopping">Cancelled when the server stops.</param>
 internal sealed partial class CallEndings(
     ILogger<CallEndings> logger, CancellationToken replaced, CancellationToken streamsReplaced, CancellationToken stopping) : Interceptor
 {
-    /// <summary>
-    /// Whether a request is for a stream: its calls last for as long as their clients like, and nobody waits for their end. Null for one
-    /// that is no gRPC.
-    /// </summary>
+    /// <summary>True for a streaming call, which can last indefinitely and is not waited for. Null if the request is not gRPC.</summary>
     public static bool? IsStream(HttpContext http) =>
         http.GetEndpoint()?.Metadata.GetMetadata<GrpcMethodMetadata>() is { } method ? method.Method.Type != MethodType.Unary : null;
 
     /// <summary>The address and port that a call came from.</summary>
     public static string Caller(ServerCallContext context) => context.Peer[(context.Peer.IndexOf(':', StringComparison.Ordinal) + 1)..];
 
-    /// <summary>Makes the call of a request end with this server; to be disposed after it.</summary>
+    /// <summary>Cancels the call when this server stops or is replaced. Dispose the result after the call.</summary>
     public IDisposable Bind(HttpContext http, bool isStream)
     {
         var any = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, isStream ? streamsReplaced : replaced, stopping);
@@ -78,12 +74,12 @@ internal sealed partial class CallEndings(
         }
     }
 
-    /// <summary>The status for what a handler threw; null for what is nobody's business but the log's.</summary>
+    /// <summary>The status for a handler's exception; null if the exception is only logged.</summary>
     private RpcException? Name(Exception failure, ServerCallContext context, CancellationToken replacement) => failure switch
     {
         RpcException named => named,
         PgClusterException reasoned => GrpcReason.ToStatus(reasoned),
-        // A handler that was interrupted throws what it likes; the interruption is what happened.
+        // An interrupted handler may throw any exception, so the interruption is reported instead.
         _ when !context.CancellationToken.IsCancellationRequested => null,
         _ when replacement.IsCancellationRequested =>
             new RpcException(new Status(StatusCode.Unavailable, "The daemon was replaced by a new process. Retry the call.")),

@@ -8,7 +8,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Agent.Grpc;
 
-/// <summary>Lets a call through when the caller's certificate has the role it needs, and logs who changes something.</summary>
+/// <summary>Admits a call if the caller's certificate has the required role, and logs the caller of every change.</summary>
 /// <param name="isPgcm">True at the listener of <c>nodes.pgcm</c>, where callers have an address and no certificate.</param>
 internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, ILogger<CallerAccess> logger) : Interceptor
 {

@@ -9,7 +9,7 @@ using PgCluster.Adapters.Grpc;
 
 namespace PgCluster.Agent.Grpc;
 
-/// <summary>Binds gRPC to an address, under the rule that only loopback goes without certificates.</summary>
+/// <summary>Binds gRPC to an address. Every address but loopback requires certificates.</summary>
 internal static class GrpcListener
 {
     private static readonly TimeSpan PingAfter = TimeSpan.FromSeconds(30);
@@ -17,14 +17,14 @@ internal static class GrpcListener
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Listens for gRPC: plain-text HTTP/2 with prior knowledge, or with certificates mutual TLS, where a peer that shows no certificate of
-    /// the CA does not get past the handshake.
+    /// Listens for gRPC with plain-text HTTP/2 (prior knowledge) or, given certificates, with mutual TLS. A peer without a certificate from
+    /// the CA fails the handshake.
     /// </summary>
     /// <param name="host">An IP address or a name of this machine; empty or <c>*</c> for all addresses.</param>
     /// <param name="port">The port; 0 for a free one.</param>
     /// <param name="tls">The certificates; null only on loopback.</param>
     /// <param name="listener">
-    /// Gives the socket that listens at an address, and keeps it until the server has stopped; null where the server makes its own.
+    /// Returns the listening socket for an address, and keeps it until the server has stopped; null to let Kestrel create it.
     /// </param>
     /// <exception cref="PgClusterException">
     /// InvalidConfiguration: the host is unknown, a certificate file cannot be used, or the address is not loopback and there are no
@@ -38,7 +38,7 @@ internal static class GrpcListener
         Listen(kestrel, addresses, port, tls, HttpProtocols.Http2, listener);
     }
 
-    /// <summary>Listens for gRPC in plain text on any address: for services that everybody may call who reaches it.</summary>
+    /// <summary>Listens for gRPC in plain text on any address, for services without authentication.</summary>
     /// <inheritdoc cref="ListenGrpc"/>
     public static void ListenPlainText(this KestrelServerOptions kestrel, string host, int port, Func<IPEndPoint, Socket>? listener = null)
     {
@@ -46,7 +46,7 @@ internal static class GrpcListener
         Listen(kestrel, Resolve(host), port, tls: null, HttpProtocols.Http2, listener);
     }
 
-    /// <summary>Listens for health checks and metrics: HTTP/1.1, under the same rule.</summary>
+    /// <summary>Listens for health checks and metrics over HTTP/1.1, with the same rule for certificates.</summary>
     /// <inheritdoc cref="ListenGrpc"/>
     public static void ListenHttp(
         this KestrelServerOptions kestrel, string host, int port, GrpcTlsOptions? tls, Func<IPEndPoint, Socket>? listener = null)
@@ -56,7 +56,7 @@ internal static class GrpcListener
 
     private static void ConfigureStreams(KestrelServerOptions kestrel)
     {
-        // Without pings a client whose host vanished keeps its streams open for ever; with a minimal rate a quiet stream would not live.
+        // Pings close the streams of a client whose host has vanished. A minimum data rate would close idle streams.
         kestrel.Limits.Http2.KeepAlivePingDelay = PingAfter;
         kestrel.Limits.Http2.KeepAlivePingTimeout = PingTimeout;
         kestrel.Limits.MinResponseDataRate = null;
@@ -85,14 +85,14 @@ internal static class GrpcListener
             var options = GrpcCertificates.ForServer(files);
             if (protocols == HttpProtocols.Http1)
             {
-                // A client that offers both, as Prometheus and curl do, would speak HTTP/2 here.
+                // A client that offers both protocols, as Prometheus and curl do, would otherwise negotiate HTTP/2.
                 options.ApplicationProtocols = [SslApplicationProtocol.Http11];
             }
 
             return options;
         });
 
-        // A free port is free on one address: two of them would be two ports.
+        // With port 0, each address would get a different port.
         foreach (IPAddress address in port == 0 ? addresses[..1] : addresses)
         {
             if (listener is null)

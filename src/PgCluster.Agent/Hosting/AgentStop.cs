@@ -7,8 +7,8 @@ using PgCluster.Engine.Node;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What an agent does after its signal to stop. When systemd stops the unit or the host, the node hands its role over and PostgreSQL
-/// shuts down. A restart leaves PostgreSQL running, and so does a stop of the unit while an operator has suspended the cluster.
+/// The shutdown sequence of an agent. When systemd stops the unit or the host, the node is drained and PostgreSQL shuts down. A restart
+/// leaves PostgreSQL running, and so does a stop of the unit in maintenance mode.
 /// </summary>
 internal sealed partial class AgentStop(
     ClusterConfig config, NodeSupervisor node, DrainOnStop handover, TimeProvider time, ILogger<AgentStop> logger)

@@ -3,8 +3,8 @@ using System.Net;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// How many connections one listener has. Without a limit whoever connects fast enough would take the files that the agent needs to reach
-/// etcd; without one for each address, the places of all others.
+/// Limits the connections of one listener. The total limit preserves the file descriptors that the agent needs to reach etcd. The limit per
+/// address keeps one client from locking out the others.
 /// </summary>
 internal sealed class ConnectionLimit
 {
@@ -15,7 +15,7 @@ internal sealed class ConnectionLimit
     private readonly Dictionary<IPAddress, int> _open = [];
     private int _all;
 
-    /// <summary>Counts one more; false when there is no room for it.</summary>
+    /// <summary>Counts a new connection; false if a limit is reached.</summary>
     internal bool TryEnter(IPAddress address)
     {
         lock (_sync)

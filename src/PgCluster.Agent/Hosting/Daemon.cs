@@ -6,12 +6,12 @@ using Microsoft.Extensions.Logging.Console;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What <c>supervise</c>, <c>proxy</c> and <c>observe</c> have in common: logs in the format of <see cref="LogFormats"/>, and what comes
-/// from nowhere but the cluster's configuration. The first SIGTERM, SIGINT or SIGQUIT drains, the second ends at once.
+/// The host setup of <c>supervise</c>, <c>proxy</c> and <c>observe</c>. Logs follow <see cref="LogFormats"/>, and settings come only from
+/// the cluster's configuration. The first SIGTERM, SIGINT or SIGQUIT drains, and the second exits immediately.
 /// </summary>
 internal static class Daemon
 {
-    /// <summary>Exit code of a process that was told twice to end.</summary>
+    /// <summary>The exit code after a second stop signal.</summary>
     public const int Killed = 130;
 
     /// <summary>
@@ -19,14 +19,14 @@ internal static class Daemon
     /// </summary>
     public static WebApplicationBuilder CreateBuilder()
     {
-        // The directory it was started in may be one that its user cannot enter: root's home, say, behind sudo.
+        // The working directory may be inaccessible to the user, such as root's home under sudo.
         var builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ApplicationName = "pgcluster", ContentRootPath = AppContext.BaseDirectory });
         ConfigureLogs(builder.Logging);
         return builder;
     }
 
-    /// <summary>The same log for what outlives one host.</summary>
+    /// <summary>The same logging for components that outlive one host.</summary>
     public static ILoggerFactory CreateLogs() => LoggerFactory.Create(ConfigureLogs);
 
     private static void ConfigureLogs(ILoggingBuilder logging)

@@ -11,8 +11,8 @@ using PgCluster.Handoff;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// A daemon's part in its upgrade: it takes sockets and state over from the running one, and gives both to whoever is started next. Where
-/// <c>agent.handoff_directory</c> is empty it does neither.
+/// The in-place upgrade of a daemon. It inherits sockets and state from its predecessor, and transfers them to its successor. It is
+/// disabled if <c>agent.handoff_directory</c> is empty.
 /// </summary>
 internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
 {
@@ -48,24 +48,21 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     /// <summary>The daemons of this machine.</summary>
     public DaemonDirectory Directory { get; }
 
-    /// <summary>What this one is.</summary>
     public OwnRecord Record { get; }
 
-    /// <summary>What it was told.</summary>
     public DaemonOrders Orders { get; }
 
-    /// <summary>True when there is a directory to find one another in.</summary>
+    /// <summary>True if a handoff directory is configured.</summary>
     public bool IsOn => _handoff is not null;
 
     /// <summary>True if a running daemon continues when this process fails to start.</summary>
     public bool ReplacesAnother => _rehearses || _handoff?.Predecessor is not null;
 
-    /// <summary>Waited for before the daemon is asked to end its work, so that nobody is cut off.</summary>
+    /// <summary>Awaited before the daemon is asked to stop its work, so that no request is interrupted.</summary>
     public Func<CancellationToken, Task> UntilAtRest { get; set; } = _ => Task.CompletedTask;
 
     /// <summary>
-    /// The try of whoever comes next. When it has <see cref="HandoffAttempt.Asked"/>, the daemon ends its work and calls
-    /// <see cref="GiveAsync"/>.
+    /// The next successor's attempt. On <see cref="HandoffAttempt.Asked"/>, the daemon stops its work and calls <see cref="GiveAsync"/>.
     /// </summary>
     public HandoffAttempt Next
     {
@@ -78,11 +75,9 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
     }
 
-    /// <summary>Waits for its turn, and takes over what the running process has, which goes on until <see cref="ReadyAsync"/>.</summary>
-    /// <param name="config">Has the directory.</param>
-    /// <param name="daemon">What this process is to its cluster, as a directory's name: the same for all that follow one another.</param>
-    /// <param name="rehearses">Whether it is to end where it would become ready.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Waits for its turn, and inherits from the running process, which stays active until <see cref="ReadyAsync"/>.</summary>
+    /// <param name="daemon">The daemon's name, which is also that of its directory. All successors share it.</param>
+    /// <param name="rehearses">True to exit instead of becoming ready.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidConfiguration"/>: the directory cannot be used. <see cref="Reason.PlanStale"/>: the running process stays.
     /// </exception>
@@ -154,10 +149,9 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     }
 
     /// <summary>
-    /// Has all that this process needs to be at work while another one still is, which goes on where something fails. Without another one
-    /// it is not waited for: a lease may be running out, and the work comes first.
+    /// Runs a preparation while the predecessor is still active, so that it can continue after a failure. Without a predecessor, the
+    /// preparation is skipped except in a test of the handoff, because a lease may be about to expire.
     /// </summary>
-    /// <param name="preparation">What it needs; not begun where nobody is at work.</param>
     public async Task PrepareAsync(Func<Task> preparation)
     {
         if (_rehearses)
@@ -171,11 +165,11 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes this process the one that is at work; the one before it has ended its work when this returns. Once; afterwards, when nobody
-    /// has followed, it ends the streams of the work before.
+    /// Makes this process the active one, and returns when the predecessor has stopped its work. Later calls only close the streams that
+    /// remain from this process's previous run.
     /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it is not, and has to end.</exception>
-    /// <exception cref="RehearsedException">It has what it needs to be at work, and was only to show that.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: the handoff failed, and this process must exit.</exception>
+    /// <exception cref="RehearsedException">The process only tested the handoff, and the test passed.</exception>
     public async Task ReadyAsync(CancellationToken cancellationToken)
     {
         await EndStreamsAsync(TimeSpan.Zero, CancellationToken.None);
@@ -209,17 +203,15 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
     }
 
-    /// <summary>What the process before this one knew, once, after <see cref="ReadyAsync"/>; null when there was none.</summary>
+    /// <summary>Returns the predecessor's state once, after <see cref="ReadyAsync"/>; null without a predecessor.</summary>
     public TransferredState? TakeInherited() => Interlocked.Exchange(ref _inherited, null);
 
     /// <summary>
-    /// For a daemon that was asked and has ended its work: lets go of what it holds and says what it knew. True when the successor goes on
-    /// from there; false when this process has to, and holds it again.
+    /// Transfers the state after the daemon has stopped its work for a successor. Returns true if the successor took over. Otherwise this
+    /// process has reclaimed the state and must continue.
     /// </summary>
-    /// <param name="attempt">Who has asked.</param>
-    /// <param name="poolers">The poolers that this process keeps.</param>
-    /// <param name="node">What the agent of a node remembers; null for a process that is none.</param>
-    /// <param name="stop">Asks this process to end.</param>
+    /// <param name="poolers">The poolers that this process controls.</param>
+    /// <param name="node">The agent's state; null for other daemons.</param>
     public async Task<bool> GiveAsync(
         HandoffAttempt attempt, IReadOnlyList<ControlledPooler> poolers, NodeMemory? node, CancellationToken stop)
     {
@@ -249,7 +241,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         return false;
     }
 
-    /// <summary>Has the streams of a server that serves nobody else any more.</summary>
+    /// <summary>Takes ownership of the open streams of a server that accepts no more requests.</summary>
     public void Keep(OpenStreams streams)
     {
         lock (_sync)
@@ -259,17 +251,17 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     }
 
     /// <summary>
-    /// For a daemon that was followed, when it has ended all else: lets go of the sockets, and returns when the streams have ended, by
-    /// themselves or after <c>agent.drain_timeout</c>.
+    /// The last step of a replaced daemon. Releases the sockets, and waits until the streams have finished or have been closed after
+    /// <c>agent.drain_timeout</c>.
     /// </summary>
-    /// <param name="now">Ends them at once.</param>
+    /// <param name="now">Closes the streams immediately.</param>
     public Task EndStreamsAsync(CancellationToken now)
     {
         RemoveSockets();
         return EndStreamsAsync(DrainTimeout, now);
     }
 
-    /// <summary>Whoever connects while nobody accepts is refused then, and not left waiting for this process.</summary>
+    /// <summary>Releases the sockets, so that a connection that no process accepts is refused instead of waiting.</summary>
     public void RemoveSockets()
     {
         lock (_sync)
@@ -302,7 +294,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         {
             if (OperatingSystem.IsLinux())
             {
-                // Orders and sockets lie there: one that is there already has to be as one that is made.
+                // The directory holds orders and sockets, so an existing one must be as private as a new one.
                 const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
                 var mode = System.IO.Directory.CreateDirectory(directory, Private).UnixFileMode;
                 if (OsAccount.OwnerOf(directory) is var owner and not 0 && owner != OsAccount.CurrentUserId)
@@ -323,7 +315,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits for that as long as another process is at work; one of another container, whose id is not known here (0), is taken to be.
+    /// Waits for the preparation while the predecessor is running. A predecessor in another container (process ID 0) is assumed to be
+    /// running.
     /// </summary>
     private async Task UnlessAloneAsync(Task preparation, int atWork)
     {
@@ -393,7 +386,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
 
         Record.Dispose();
 
-        // Their tokens have been looked at until now.
+        // Disposed last, because their tokens are in use up to this point.
         _over.ForEach(attempt => attempt.Dispose());
         _attempt.Dispose();
     }

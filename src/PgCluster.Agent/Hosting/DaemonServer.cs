@@ -22,22 +22,19 @@ using PgCluster.Agent.Grpc;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>
-/// What <c>supervise</c>, <c>proxy</c> and <c>observe</c> serve: a gRPC listener and, where asked for, an HTTP one, on sockets that a
-/// successor may go on with.
-/// </summary>
+/// <summary>A daemon's gRPC listener and optional HTTP listener, on sockets that a successor can inherit.</summary>
 internal sealed partial class DaemonServer : IAsyncDisposable
 {
-    // Requests are short, but for those that wait for a server or a pooler: a successor waits for these.
+    // Only requests that wait for a server or a pooler take longer. A successor waits for them.
     private static readonly TimeSpan Short = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ToAsk = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ToFinish = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(20);
 
-    // Whoever connects waits meanwhile.
+    // Short, because new connections wait during this polling.
     private static readonly TimeSpan BetweenLastLooks = TimeSpan.FromMilliseconds(1);
 
-    // HTTP/2's REFUSED_STREAM: nothing was done with the request, and its client asks again over another connection by itself.
+    // HTTP/2's REFUSED_STREAM. The request was not processed, and the client retries automatically on another connection.
     private const int Http2Refused = 0x7;
 
     private readonly DrainingTransport _transport;
@@ -90,7 +87,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         App = builder.Build();
         _logger = App.Services.GetRequiredService<ILogger<DaemonServer>>();
 
-        // Now, and not when it starts: what is not asked for by then is not handed over.
+        // Requests the sockets before the server starts, because sockets that are requested too late are not inherited.
         _ = App.Services.GetRequiredService<IOptions<KestrelServerOptions>>().Value;
         var endings = App.Services.GetRequiredService<CallEndings>();
         App.Use(async (http, next) =>
@@ -116,14 +113,14 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         });
     }
 
-    /// <summary>The application: whatever it serves is mapped before <see cref="StartAsync"/>.</summary>
+    /// <summary>Map all endpoints before <see cref="StartAsync"/>.</summary>
     public WebApplication App { get; }
 
-    /// <summary>Makes it; listens from <see cref="StartAsync"/> on.</summary>
+    /// <summary>Creates a server that listens after <see cref="StartAsync"/>.</summary>
     /// <param name="grpc">Where gRPC listens; null for nowhere.</param>
     /// <param name="http">Where plain HTTP endpoints listen; null for nowhere.</param>
-    /// <param name="config">The cluster: the certificates of both listeners, and who may do what.</param>
-    /// <param name="handoff">Has the sockets.</param>
+    /// <param name="config">Provides the certificates of both listeners and the callers' roles.</param>
+    /// <param name="handoff">Provides the sockets.</param>
     public static DaemonServer Create(HostPort? grpc, HostPort? http, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) =>
         new(
             handoff, config, isPgcm: false,
@@ -142,15 +139,15 @@ internal sealed partial class DaemonServer : IAsyncDisposable
             },
             time);
 
-    /// <summary>Makes that of a service that is for everybody: gRPC without certificates, on any address.</summary>
+    /// <summary>Creates a server for gRPC without certificates, on any address.</summary>
     public static DaemonServer CreatePlainText(HostPort address, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) =>
         new(
             handoff, config, isPgcm: true, (kestrel, sockets) => kestrel.ListenPlainText(address.Host, address.Port, sockets("plain")),
             time);
 
     /// <summary>
-    /// Serves gRPC services, and gRPC's own health service, which calls each of them serving for as long as the process accepts: it says
-    /// nothing of the node.
+    /// Maps gRPC services and the gRPC health service. The latter reports them as serving while the process accepts connections, regardless
+    /// of the node's health.
     /// </summary>
     public void Serve(params IEnumerable<ServerServiceDefinition> services)
     {
@@ -168,7 +165,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Accepts nobody any more, and returns when no request runs and no stream is open, or when the token ends the wait.</summary>
+    /// <summary>Stops accepting, and waits until no request or stream is open, or until the deadline.</summary>
     public async Task UntilUnusedAsync(CancellationToken deadline)
     {
         await _transport.StopAcceptingAsync();
@@ -185,8 +182,8 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns when no request has run for longer than a second: whoever drains then cuts nobody off. Streams are none: they may run for
-    /// ever.
+    /// Waits until no request has been running for more than a second, so that a drain interrupts none. Streams are ignored, because they
+    /// can last indefinitely.
     /// </summary>
     public async Task WaitUntilIdleAsync(CancellationToken cancellationToken)
     {
@@ -196,21 +193,21 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Has all that it needs to serve when this returns, and accepts nobody before <see cref="Open"/>: what cannot work shows while the
-    /// process before this one is still at work.
+    /// Starts the server, which accepts no connection before <see cref="Open"/>. Errors therefore appear while the predecessor is still
+    /// active.
     /// </summary>
     public async Task StartAsync()
     {
         await App.StartAsync(CancellationToken.None);
         if (_sockets.Count > 0)
         {
-            // The native program's first stack trace sorts the names of all methods, for 30 ms. An accept that is broken off makes one,
-            // just when nobody else accepts.
+            // The first stack trace of a native executable takes 30 ms to sort the method names. A cancelled accept would cause that delay
+            // just when no other process is accepting.
             _ = Environment.StackTrace;
         }
     }
 
-    /// <summary>Accepts from now on, first of all those who have waited.</summary>
+    /// <summary>Starts accepting connections, including the queued ones.</summary>
     public void Open()
     {
         _transport.Open();
@@ -220,14 +217,11 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Serves until one of the tokens ends it, or until one of its tasks fails: a daemon that only half works must not look alive.
-    /// </summary>
-    /// <param name="work">What the daemon does beside serving.</param>
-    /// <param name="stop">Ends it: requests that run are told so.</param>
+    /// <summary>Serves until cancelled or until a task fails, because a partly failed daemon must not appear healthy.</summary>
+    /// <param name="work">The daemon's background tasks.</param>
+    /// <param name="stop">Stops the server, and cancels running requests.</param>
     /// <param name="drain">
-    /// Ends it for a successor: nobody is accepted any more, and what has been asked is answered first. Open streams go on: they are the
-    /// handoff's from then on.
+    /// Stops accepting for a successor, and lets running requests finish. Open streams continue, and the handoff owns them.
     /// </param>
     public async Task RunUntilAsync(IReadOnlyList<Task> work, CancellationToken stop, CancellationToken drain)
     {
@@ -283,7 +277,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
             await _transport.AllHaveAskedAsync(ToAsk, toAsk.Token);
         }
 
-        // Every client is told to go elsewhere with what comes next, and a connection ends with its last request.
+        // Clients are told to reconnect for further requests, and each connection closes after its last request.
         var served = App.Services.GetRequiredService<IServer>().StopAsync(_cut.Token);
         await UntilAnsweredAsync();
         await _replaced.CancelAsync();
@@ -345,7 +339,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     [LoggerMessage(5023, LogLevel.Information, "Stopped accepting connections; new connections wait for the successor process")]
     private partial void LogStoppedAccepting();
 
-    /// <summary>Kestrel uses the descriptor and leaves it open: the socket that it belongs to has to live as long.</summary>
+    /// <summary>Keeps the socket alive, because Kestrel uses its descriptor without owning it.</summary>
     private Socket Keep(Socket socket)
     {
         _sockets.Add(socket);
@@ -368,7 +362,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     private static partial void LogRefused(ILogger logger, IPAddress address, int most, int mostOfOne);
 }
 
-/// <summary>The server of a process that serves nobody: Kestrel without an address would take port 5000.</summary>
+/// <summary>The server of a process without listeners. Kestrel without an address would bind port 5000.</summary>
 internal sealed class NoListener : IServer
 {
     public IFeatureCollection Features { get; } = new FeatureCollection();
@@ -384,7 +378,8 @@ internal sealed class NoListener : IServer
 }
 
 /// <summary>
-/// Keeps the host from ending by itself at a signal: <see cref="StopSignals"/> hears them, and an agent may have work to do before it ends.
+/// Keeps the host from stopping on a signal. <see cref="StopSignals"/> handles signals, because an agent may have work to do before it
+/// exits.
 /// </summary>
 internal sealed class SignalsElsewhere : IHostLifetime
 {

@@ -5,7 +5,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>Hands the role of a node over before its agent stops. The next agent of the node puts it back into service.</summary>
+/// <summary>Drains a node before its agent stops. The node's next agent returns it to service.</summary>
 internal sealed partial class DrainOnStop
 {
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
@@ -25,7 +25,7 @@ internal sealed partial class DrainOnStop
         _cluster = cluster;
     }
 
-    /// <summary>Hands over, at most for a minute. What goes wrong is logged: an agent that is asked to stop stops.</summary>
+    /// <summary>Drains the node for at most a minute. Errors are only logged, because they must not prevent the stop.</summary>
     /// <param name="why">The reason for the history.</param>
     /// <param name="serverStops">True when PostgreSQL stops afterwards in any case.</param>
     public async Task RunAsync(string why, bool serverStops, CancellationToken cancellationToken)
@@ -35,7 +35,7 @@ internal sealed partial class DrainOnStop
         {
             if ((await NodeSuspensions.ReadAsync(_store, cancellationToken)).ContainsKey(_node))
             {
-                // Whoever took it out of service puts it back, and not this agent when it is started again.
+                // Another caller suspended the node, so this agent must not resume it at its next start.
                 LogLeft(_node);
                 return;
             }
@@ -59,9 +59,7 @@ internal sealed partial class DrainOnStop
         }
     }
 
-    /// <summary>
-    /// Tries once. Says why it is worth another try, as where nodes are stopped at the same time; null when this is over.
-    /// </summary>
+    /// <summary>Makes one attempt. Returns the reason to retry, as when several nodes stop at once, or null when finished.</summary>
     private async Task<string?> TryAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
     {
         var handover = new NodeSuspensionOperation(_cluster with { Trials = TrialScope.Next }, request);
@@ -100,10 +98,7 @@ internal sealed partial class DrainOnStop
         return null;
     }
 
-    /// <summary>
-    /// Puts the node back into service when an agent of it handed over before it stopped. Returns when that is done, or there is nothing to
-    /// be done.
-    /// </summary>
+    /// <summary>Returns the node to service if a previous agent drained it. Completes when that is done or unnecessary.</summary>
     public async Task EndAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)

@@ -8,9 +8,8 @@ using PgCluster.Handoff;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// Kestrel's own sockets, which accept from <see cref="Open"/> on, and can stop accepting while the connections they have live on. Kestrel
-/// does both in one, and closes what it has accepted and not read from: a client of HTTP/1.1 that came in that moment would lose its
-/// request.
+/// A Kestrel socket transport that starts accepting at <see cref="Open"/>, and can stop accepting while its connections stay open.
+/// Kestrel's own stop closes connections that it has accepted but not read, which would lose the request of an HTTP/1.1 client.
 /// </summary>
 internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
@@ -21,10 +20,10 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
     private readonly Dictionary<string, (TaskCompletionSource Asked, long Since)> _silent = new(StringComparer.Ordinal);
     private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Told of each connection: 1 when it has come, -1 when it has ended.</summary>
+    /// <summary>Called with 1 when a connection opens, and with -1 when it closes.</summary>
     public Action<int> Counted { get; init; } = _ => { };
 
-    /// <summary>Told of each connection that is closed because there is no room for it.</summary>
+    /// <summary>Called for each connection that is closed because of the connection limit.</summary>
     public Action<IPAddress> Refused { get; init; } = _ => { };
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
@@ -38,12 +37,10 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
         return listener;
     }
 
-    /// <summary>
-    /// Accepts from now on. Until then whoever connects waits in the listener's queue, which other processes may accept from.
-    /// </summary>
+    /// <summary>Starts accepting. Until then, connections wait in the listen queue, from which other processes may accept.</summary>
     public void Open() => _opened.TrySetResult();
 
-    /// <summary>A request has come over a connection.</summary>
+    /// <summary>Records that a connection has sent a request.</summary>
     public void HasAsked(string connectionId)
     {
         lock (_sync)
@@ -55,7 +52,7 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
         }
     }
 
-    /// <summary>Stops accepting; when it returns, whoever comes waits in the listener's queue.</summary>
+    /// <summary>Stops accepting. Later connections wait in the listen queue.</summary>
     public async Task StopAcceptingAsync()
     {
         foreach (var listener in _listeners)
@@ -65,10 +62,8 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
         }
     }
 
-    /// <summary>
-    /// Waits until every connection that was accepted of late has brought a request or has ended; at the deadline it stops waiting.
-    /// </summary>
-    /// <param name="recent">One that has brought nothing for longer than this is a client's spare one.</param>
+    /// <summary>Waits until every recently accepted connection has sent a request or closed, or until the deadline.</summary>
+    /// <param name="recent">A connection that has been silent for longer is treated as a client's spare.</param>
     public async Task AllHaveAskedAsync(TimeSpan recent, CancellationToken deadline)
     {
         Task[] silent;
@@ -105,7 +100,7 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
 
         public EndPoint EndPoint => sockets.EndPoint;
 
-        /// <summary>Done when nothing is accepted any more.</summary>
+        /// <summary>Completes when accepting has stopped.</summary>
         public Task Ended => _ended.Task;
 
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
@@ -121,7 +116,7 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
                     return connection;
                 }
 
-                // Closed before the next one is taken. Kestrel's own limit would write a line of the log for each.
+                // Closed before the next accept. Kestrel's own limit would log a line for each connection.
                 transport.Refused(address);
                 await connection.DisposeAsync();
             }

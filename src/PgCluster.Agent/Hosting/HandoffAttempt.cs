@@ -2,31 +2,31 @@ using PgCluster.Handoff;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>One successor's try to follow a daemon, seen from the daemon that is at work.</summary>
+/// <summary>One successor's attempt to replace the active daemon, as that daemon sees it.</summary>
 internal sealed class HandoffAttempt : IDisposable
 {
     private readonly CancellationTokenSource _asked = new();
     private readonly TaskCompletionSource<TransferredState> _given = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _nothing = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Cancelled when the successor is ready: the daemon ends its work.</summary>
+    /// <summary>Cancelled when the successor is ready, so that the daemon stops its work.</summary>
     public CancellationToken Asked => _asked.Token;
 
-    /// <summary>Done when nothing comes of it.</summary>
+    /// <summary>Completes if the attempt fails.</summary>
     public Task CameToNothing => _nothing.Task;
 
-    /// <summary>Asks the daemon for its work, and waits until it has said what it knew.</summary>
-    /// <exception cref="HandoffRefusedException">It cannot end its work now.</exception>
+    /// <summary>Asks the daemon to stop its work, and waits for its state.</summary>
+    /// <exception cref="HandoffRefusedException">The daemon cannot stop its work at this time.</exception>
     public async Task<TransferredState> AskAsync(CancellationToken cancellationToken)
     {
         await _asked.CancelAsync();
         return await _given.Task.WaitAsync(cancellationToken);
     }
 
-    /// <summary>The daemon has ended its work, and this is what it knew.</summary>
+    /// <summary>Provides the state after the daemon has stopped its work.</summary>
     public void Give(TransferredState state) => _given.TrySetResult(state);
 
-    /// <summary>The daemon has to go on.</summary>
+    /// <summary>Refuses the handoff. The daemon continues.</summary>
     public void Refuse(string why) => _given.TrySetException(new HandoffRefusedException(why));
 
     public void End() => _nothing.TrySetResult();
@@ -34,5 +34,5 @@ internal sealed class HandoffAttempt : IDisposable
     public void Dispose() => _asked.Dispose();
 }
 
-/// <summary>This process was to show that it could take over, and has: it ends.</summary>
+/// <summary>Stops a process whose test of the handoff has passed.</summary>
 internal sealed class RehearsedException : Exception;

@@ -116,7 +116,7 @@ internal sealed partial class NativeNodeHost(
             return false;
         }
 
-        // A leader renews its lease until its next agent does: that one may need seconds for its first round.
+        // A leader renews its lease until the node's next agent does, whose first round may take seconds.
         node.ExpectSuccessor();
         if (!await parts.GiveIfAskedAsync(handoff, attempt, cancellationToken))
         {
@@ -128,7 +128,7 @@ internal sealed partial class NativeNodeHost(
         return true;
     }
 
-    /// <summary>Ends the work when the process is asked to: after its handover, which needs the agent at work.</summary>
+    /// <summary>Stops the work on request, but only after the drain, which needs a running agent.</summary>
     private static async Task StopWhenAskedAsync(
         AgentStop agentStop, OperationHost operations, CancellationTokenSource stop, CancellationToken asked)
     {
@@ -143,15 +143,14 @@ internal sealed partial class NativeNodeHost(
             }
             finally
             {
-                // Whatever becomes of it: who is asked to stop stops.
+                // The agent stops even if the drain failed.
                 await stop.CancelAsync();
             }
         }
     }
 
     /// <summary>
-    /// What stands in the store. One that does not answer keeps nobody from serving: the agent sees to it that nothing is done by what it
-    /// could not read.
+    /// Reads the members from etcd. If etcd is unavailable, the agent still serves, but does not act on the unread membership.
     /// </summary>
     private static async Task<Members> ReadMembersAsync(EtcdStore store, ILogger log, CancellationToken cancellationToken)
     {

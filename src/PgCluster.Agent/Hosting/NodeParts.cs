@@ -11,8 +11,8 @@ using PgCluster.Engine.Node;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What an agent keeps when it begins anew with other nodes: its PostgreSQL, whose end it notices as its parent, the guard beside it, the
-/// pauses it holds, its long work, and what it remembers.
+/// The parts of an agent that survive a membership change: its PostgreSQL child process, whose exit it detects, the software watchdog, its
+/// pauses, its jobs and its state.
 /// </summary>
 internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsyncDisposable
 {
@@ -29,10 +29,10 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
 
     public ControlledPooler[] Poolers { get; private set; } = [];
 
-    /// <summary>What the agent goes on from; null at the beginning.</summary>
+    /// <summary>The state from which the agent continues; null at first.</summary>
     public NodeMemory? Memory { get; set; }
 
-    /// <summary>Makes what is not there yet, or not as the configuration has it now.</summary>
+    /// <summary>Creates the parts that are missing or that differ from the configuration.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
     public async Task UseAsync(ClusterConfig config, NodeConfig self)
     {
@@ -67,22 +67,20 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         }
     }
 
-    /// <summary>
-    /// Goes on from what the process before this one knew, when it has ended its work; <see cref="UseAsync"/> comes first.
-    /// </summary>
+    /// <summary>Restores the state of a predecessor that has stopped its work. Call <see cref="UseAsync"/> first.</summary>
     public void ContinueFrom(TransferredState state)
     {
         Memory = state.Node;
         ControlledPoolers.ContinueFrom(Poolers, state);
     }
 
-    /// <summary>Hands what is kept here to a successor that has asked for it. True when the successor has it.</summary>
+    /// <summary>Transfers the state if a successor has requested it. True if the successor took over.</summary>
     public async Task<bool> GiveIfAskedAsync(DaemonHandoff handoff, HandoffAttempt attempt, CancellationToken cancellationToken) =>
         attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, Poolers, Memory, cancellationToken);
 
     /// <summary>
-    /// The node was removed: the server is stopped where that was asked for, and then left alone. One that this agent has not seen as a
-    /// member is not touched.
+    /// Stops managing the server of a removed node, after stopping it if requested. The server is untouched if this agent never saw the
+    /// node as a member.
     /// </summary>
     public async Task LeaveAsync(bool stopServer)
     {

@@ -12,15 +12,15 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>What runs around a node's agent under every manager: its listeners, its health checks and its poolers.</summary>
+/// <summary>The listeners, health checks and poolers of a node's agent, under every manager.</summary>
 internal sealed class NodeServices(
     NodeConfig self, ClusterConfig config, IClusterStore store, NodeParts parts, DaemonHandoff handoff, TimeProvider time,
     ILoggerFactory logs) : IAsyncDisposable
 {
     private readonly DaemonServer _server = DaemonServer.Create(self.Agent, self.Http, config, handoff, time);
 
-    // pgsql-cluster-manager's clients know no certificates, so anybody who reaches this address may pause and move: a listener of its own,
-    // and only where nodes.pgcm asks for it.
+    // pgsql-cluster-manager's clients have no certificates, so any client that reaches this address can pause poolers and move the primary.
+    // It is therefore a separate listener, which only nodes.pgcm enables.
     private readonly DaemonServer? _pgcm = self.Pgcm is { } address ? DaemonServer.CreatePlainText(address, config, handoff, time) : null;
     private Task _listening = Task.CompletedTask;
     private CheckGauges? _checks;
@@ -66,7 +66,7 @@ internal sealed class NodeServices(
         return _listening = Task.Run(() => Task.WhenAll(Listeners.Select(l => l.StartAsync())));
     }
 
-    /// <summary>Returns when the process before this one, if any, has ended its work and said what it knew.</summary>
+    /// <summary>Waits until the predecessor, if any, has stopped its work and transferred its state.</summary>
     public async Task InheritAsync(CancellationToken cancellationToken)
     {
         await handoff.ReadyAsync(cancellationToken);
@@ -76,7 +76,7 @@ internal sealed class NodeServices(
         }
     }
 
-    /// <summary>Works until a successor asks for the work or <paramref name="stop"/> is cancelled, as it always is afterwards.</summary>
+    /// <summary>Runs until a successor requests the handoff or <paramref name="stop"/> is cancelled. Always cancels it on return.</summary>
     /// <param name="untilIdle">Waits for further work that a handoff must not interrupt.</param>
     public async Task RunAsync(
         AgentLoop node, HandoffAttempt attempt, CancellationTokenSource stop, Func<CancellationToken, Task>? beside = null,

@@ -8,12 +8,11 @@ using PgCluster.Engine.Features.Notifications;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// Runs the notifier for as long as the agent lives, also while that begins anew with other nodes. It has a connection to etcd of its own,
-/// apart from the leader's lease.
+/// Runs the notifier for the agent's lifetime, across membership changes. It does not share its etcd connection with the leader lease.
 /// </summary>
 internal static class NotifierHost
 {
-    /// <summary>The figures of this process's receivers; none when it has no receiver.</summary>
+    /// <summary>The counters of this process's receivers.</summary>
     public static IReadOnlyList<NotificationCounts> Counts { get; private set; } = [];
 
     public static async Task<int> BesideAsync(ClusterConfig config, string node, Func<Task<int>> agent)

@@ -50,7 +50,7 @@ internal static class ObserveHost
         return 0;
     }
 
-    /// <summary>Observes until the cluster's nodes have changed, a successor asks for the work, or the token ends it.</summary>
+    /// <summary>Observes until the members change, a successor requests the handoff, or the token is cancelled.</summary>
     private static async Task RunAsync(
         string name, HostPort? http, ClusterMembership membership, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt,
         TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
@@ -100,7 +100,7 @@ internal static class ObserveHost
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            // The file has nodes to look at until the store answers; votes go through the store anyway.
+            // The nodes of the file are probed until etcd responds. Votes need etcd in any case.
             return Members.Unread;
         }
     }

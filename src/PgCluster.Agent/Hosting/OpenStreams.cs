@@ -3,24 +3,24 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>A server that accepts nobody and has answered what it was asked, with the streams that are still open on it.</summary>
-/// <param name="app">Is ended and disposed with them.</param>
-/// <param name="served">Done when the last connection has ended.</param>
-/// <param name="count">How many are open.</param>
-/// <param name="end">Tells them to end.</param>
-/// <param name="cut">Cuts the connections of those that do not.</param>
+/// <summary>The streams that remain open on a server that has stopped accepting and has finished its requests.</summary>
+/// <param name="app">Stopped and disposed with the streams.</param>
+/// <param name="served">Completes when the last connection has closed.</param>
+/// <param name="count">Counts the open streams.</param>
+/// <param name="end">Cancels the streams.</param>
+/// <param name="cut">Aborts the connections of streams that do not finish.</param>
 internal sealed partial class OpenStreams(
     WebApplication app, Task served, Func<int> count, CancellationTokenSource end, CancellationTokenSource cut, TimeProvider time,
     ILogger<OpenStreams> logger)
 {
-    // For a status that is on its way to a client that reads.
+    // The time for the final status to reach a client that is reading.
     private static readonly TimeSpan ToEnd = TimeSpan.FromSeconds(1);
 
     private readonly long _since = time.GetTimestamp();
 
-    /// <summary>Returns when they have ended: by themselves, or because of this.</summary>
-    /// <param name="timeout">How long they may go on from when the server was left to them.</param>
-    /// <param name="now">Ends them at once.</param>
+    /// <summary>Waits for the streams to finish, and closes those that remain after the timeout.</summary>
+    /// <param name="timeout">Counted from the creation of this object.</param>
+    /// <param name="now">Closes the streams immediately.</param>
     public async Task EndAsync(TimeSpan timeout, CancellationToken now)
     {
         var left = timeout - time.GetElapsedTime(_since);

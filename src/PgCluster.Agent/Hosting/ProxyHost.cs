@@ -9,7 +9,7 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary><c>pgcluster proxy</c>: keeps one PgBouncer pointed to the primary, and keeps its pauses when no agent does.</summary>
+/// <summary><c>pgcluster proxy</c>: points one PgBouncer to the primary, and controls its pauses if no agent does.</summary>
 internal static partial class ProxyHost
 {
     public static async Task<int> RunAsync(LoadedConfig loaded, string poolerName, bool rehearses, CancellationToken cancellationToken)
@@ -27,7 +27,7 @@ internal static partial class ProxyHost
         await using var store = ClusterManagers.OpenStore(config, time, logs);
         await using var sites = new ClusterSites(config, store, time);
 
-        // A pooler beside a node is kept by the node's agent, every other by its own proxy: each has exactly one keeper.
+        // Each pooler has exactly one controller: the agent on a node, and its proxy elsewhere.
         ControlledPooler[] kept = config.Nodes.All(n => n.Agent != pooler.Keeper) ? [new ControlledPooler(config, pooler, time, logs)] : [];
         try
         {
@@ -55,7 +55,7 @@ internal static partial class ProxyHost
         }
     }
 
-    /// <summary>Works until a successor asks for the work, or the token ends it.</summary>
+    /// <summary>Runs until a successor requests the handoff, or the token is cancelled.</summary>
     private static async Task RunAsync(
         ClusterConfig config, PoolerConfig pooler, ControlledPooler[] kept, IClusterStore store, ClusterSites sites, DaemonHandoff handoff,
         HandoffAttempt attempt, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
@@ -71,7 +71,7 @@ internal static partial class ProxyHost
             new PoolerFollowerOptions { PoolerTimeout = config.Proxy.PoolerTimeout, RetryInterval = config.Proxy.RetryInterval },
             time, logs.CreateLogger<PoolerFollower>())
         {
-            // A failover waits until it reads there that clients are led to the new primary.
+            // A failover waits until this report shows that the pooler points to the new primary.
             Changed = report.Wake,
         };
         var watch = new TemplateWatch(

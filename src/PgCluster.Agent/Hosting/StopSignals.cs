@@ -2,15 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>SIGTERM, SIGINT and SIGQUIT: the first asks a daemon to end in an orderly way, the second ends it at once.</summary>
+/// <summary>Handles SIGTERM, SIGINT and SIGQUIT. The first signal requests a clean stop, and the second exits immediately.</summary>
 internal sealed class StopSignals : IDisposable
 {
     private readonly CancellationTokenSource _stop;
     private readonly PosixSignalRegistration[] _registrations;
     private int _count;
 
-    /// <summary>Listens from now on.</summary>
-    /// <param name="cancellationToken">Asks for the same as a signal.</param>
+    /// <param name="cancellationToken">Has the same effect as a signal.</param>
     public StopSignals(CancellationToken cancellationToken)
     {
         _stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -21,7 +20,7 @@ internal sealed class StopSignals : IDisposable
         ];
     }
 
-    /// <summary>Cancelled by the first.</summary>
+    /// <summary>Cancelled by the first signal.</summary>
     public CancellationToken Token => _stop.Token;
 
     public void Dispose()

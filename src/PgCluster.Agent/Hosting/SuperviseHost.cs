@@ -6,7 +6,7 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary><c>pgcluster supervise</c>: the agent of one node, and the keeper of that node's poolers.</summary>
+/// <summary><c>pgcluster supervise</c>: the agent of one node, and the controller of that node's poolers.</summary>
 internal static class SuperviseHost
 {
     public static async Task<int> RunAsync(LoadedConfig loaded, string nodeName, bool rehearses, CancellationToken cancellationToken)
@@ -46,13 +46,13 @@ internal static class SuperviseHost
     }
 }
 
-/// <summary>What the agent runs on a node under one cluster manager.</summary>
+/// <summary>The part of an agent that depends on the cluster manager.</summary>
 internal interface INodeHost
 {
-    /// <summary>Runs once, before this process asks a running agent to hand over: an error here leaves that agent undisturbed.</summary>
+    /// <summary>Runs once before this process requests the handoff, so that an error does not affect the running agent.</summary>
     Task PrepareAsync(CancellationToken cancellationToken);
 
-    /// <summary>Works until cancelled, until a successor asks for the work, or until the work must begin again.</summary>
+    /// <summary>Runs until cancelled, until a successor requests the handoff, or until the work must restart.</summary>
     /// <returns>True when a successor has taken the work over.</returns>
     Task<bool> WorkAsync(DaemonHandoff handoff, HandoffAttempt attempt, CancellationToken cancellationToken);
 }

@@ -7,22 +7,20 @@ using PgCluster.Handoff;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What a daemon's successor goes on from. A leader's lease is not in it: that stands in etcd, and the node's next agent takes it over
-/// there, whoever it is.
+/// The state that a daemon transfers to its successor. It excludes the leader lease, which any next agent of the node takes over in etcd.
 /// </summary>
-/// <param name="Pauses">What is held of each pooler that the process keeps, by its name.</param>
-/// <param name="Node">What the agent of a node remembers; null for a process that is none.</param>
+/// <param name="Pauses">The pause of each controlled pooler, by pooler name.</param>
+/// <param name="Node">The agent's state; null for other daemons.</param>
 internal sealed record TransferredState(IReadOnlyDictionary<string, KeptPause> Pauses, NodeMemory? Node)
 {
-    // Only what an older process could not go on from gets the next one: it skips what it does not know.
+    // Increment only for a change that an older process cannot handle. Unknown fields are ignored.
     private const int Version = 1;
 
-    /// <summary>That of a process which knows nothing that anybody needs.</summary>
     public static TransferredState Empty { get; } = new(new Dictionary<string, KeptPause>(), null);
 
     public StateSnapshot ToSnapshot() => new(Version, JsonSerializer.SerializeToUtf8Bytes(this, DaemonJson.Default.TransferredState));
 
-    /// <exception cref="HandoffRefusedException">It is not one that this process can go on from.</exception>
+    /// <exception cref="HandoffRefusedException">This process cannot use the snapshot.</exception>
     public static TransferredState Read(StateSnapshot? snapshot, string? applicationVersion)
     {
         if (snapshot is not { Version: <= Version })

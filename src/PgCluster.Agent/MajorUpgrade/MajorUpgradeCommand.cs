@@ -4,7 +4,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.MajorUpgrade;
 
-/// <summary><c>pgcluster major-upgrade</c>.</summary>
 internal static class MajorUpgradeCommand
 {
     public static Command Create() =>

@@ -5,7 +5,7 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Pacemaker;
 
-/// <summary>What an agent does with Pacemaker, on the wire.</summary>
+/// <summary>Serves the agent's Pacemaker requests.</summary>
 internal sealed class PacemakerAgentService(IPacemakerAgent node) : PacemakerAgent.PacemakerAgentBase
 {
     public override async Task<SimulateMoveResponse> SimulateMove(SimulateMoveRequest request, ServerCallContext context) => new()

@@ -5,8 +5,8 @@ using PgCluster.Engine.Managers.Pacemaker;
 namespace PgCluster.Agent.Pacemaker;
 
 /// <summary>
-/// The move by Pacemaker, as pgsql-cluster-manager's own agent does it: to the synchronous standby there is, by a constraint that the
-/// client has removed when it has seen the address.
+/// Moves the primary to the current synchronous standby through Pacemaker, as pgsql-cluster-manager's agent does. The client requests the
+/// removal of the constraint after it has seen the new address.
 /// </summary>
 internal sealed class PacemakerMigration(PacemakerCommands node) : IPgcmMigration
 {

@@ -46,7 +46,7 @@ internal sealed partial class CheckGauges(
     {
         await _stop.CancelAsync();
 
-        // A daemon that stops or hands over does not wait for a check to notice.
+        // A daemon that stops or is replaced does not wait for a check to notice the cancellation.
         _ = Running.ContinueWith(_ => _stop.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
     }
 

@@ -6,10 +6,10 @@ using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>A pooler this process keeps: its console, its pauses, and a look at it.</summary>
+/// <summary>A pooler that this process controls: its admin console, its pauses and its probe.</summary>
 internal sealed class ControlledPooler : IAsyncDisposable
 {
-    // What a server that is there still has to say arrives within it.
+    // The time for pending responses to arrive from a server that is still running.
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan ClientsLeave = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LoginsEnd = TimeSpan.FromMilliseconds(500);
@@ -65,8 +65,8 @@ internal sealed class ControlledPooler : IAsyncDisposable
     public Task PreparePauseAsync(CancellationToken cancellationToken) => _console.PreparePauseAsync(cancellationToken);
 
     /// <summary>
-    /// Comes right before a planned pause. PgBouncer takes a login to the server that a pause cuts off for a failed one, and refuses
-    /// clients for server_login_retry after that. What is wrong with the pooler, the pause will say.
+    /// Waits for server logins to finish before a planned pause. PgBouncer treats an interrupted login as failed, and then refuses clients
+    /// for server_login_retry. Errors are left for the pause to report.
     /// </summary>
     public async Task LetLoginsEndAsync(CancellationToken cancellationToken)
     {
@@ -78,7 +78,7 @@ internal sealed class ControlledPooler : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns when the pooler itself says that each of its databases leads there.</summary>
+    /// <summary>Waits until the pooler reports that each of its databases points to the target.</summary>
     public async Task<TimeSpan> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
@@ -114,7 +114,7 @@ internal sealed class ControlledPooler : IAsyncDisposable
             : strays.Length - left.Count;
     }
 
-    /// <summary>See <see cref="IPoolerAgent.RestartAsync"/>. No pause meets it: what is asked for meanwhile waits.</summary>
+    /// <summary>See <see cref="IPoolerAgent.RestartAsync"/>. A pause that is requested during the restart waits.</summary>
     public async Task<PoolerRestart> RestartAsync(bool mayDrop, bool planOnly, CancellationToken cancellationToken)
     {
         if (Keeper.Status.Lease is { } lease)

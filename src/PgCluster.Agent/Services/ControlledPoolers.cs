@@ -5,12 +5,12 @@ using PgCluster.Engine.Poolers;
 namespace PgCluster.Agent.Services;
 
 /// <summary>
-/// What a keeper does for its pooler besides answering: resumes what a killed predecessor left paused, and registers it in the store with
-/// its last pause.
+/// The background work of a pooler's controller. It resumes a pooler that a killed predecessor left paused, and registers the pooler and
+/// its last pause in etcd.
 /// </summary>
 internal static class ControlledPoolers
 {
-    /// <summary>What another process needs to go on with the pauses of these.</summary>
+    /// <summary>Releases the pauses, and returns the state that a successor needs to continue them.</summary>
     public static async Task<IReadOnlyDictionary<string, KeptPause>> GiveAwayAsync(
         IEnumerable<ControlledPooler> poolers, CancellationToken cancellationToken)
     {
@@ -23,7 +23,7 @@ internal static class ControlledPoolers
         return pauses;
     }
 
-    /// <summary>The other process did not come to it.</summary>
+    /// <summary>Reclaims the pauses after a failed handoff.</summary>
     public static void TakeBack(IEnumerable<ControlledPooler> poolers)
     {
         foreach (var pooler in poolers)
@@ -32,7 +32,7 @@ internal static class ControlledPoolers
         }
     }
 
-    /// <summary>Goes on with the pauses that another process had of these.</summary>
+    /// <summary>Continues the predecessor's pauses.</summary>
     public static void ContinueFrom(IEnumerable<ControlledPooler> poolers, TransferredState state)
     {
         foreach (var pooler in poolers)
@@ -44,7 +44,7 @@ internal static class ControlledPoolers
         }
     }
 
-    /// <summary>Works until one of the tokens ends it; see <see cref="LeasedKey.RunAsync"/>.</summary>
+    /// <summary>Runs until either token is cancelled; see <see cref="LeasedKey.RunAsync"/>.</summary>
     public static Task ServeAsync(
         ControlledPooler pooler, ClusterConfig config, IClusterStore store, TimeProvider time, ILoggerFactory logs, CancellationToken stop,
         CancellationToken followed)
@@ -62,7 +62,7 @@ internal static class ControlledPoolers
             store, StoreKeys.Poolers + pooler.Config.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time,
             logs.CreateLogger<LeasedKey>());
 
-        // Its last pause stands there too, so that whoever watches the store sees even one that is over at once.
+        // The key includes the last pause, so that a watcher of etcd sees even a very short one.
         pooler.Keeper.Changed = key.Wake;
         return Task.WhenAll(
             pooler.Keeper.RecoverAsync(stop),

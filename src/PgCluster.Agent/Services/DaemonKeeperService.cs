@@ -7,7 +7,7 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>The daemons of this machine, on the wire: this one, and those that write themselves down in the same directory.</summary>
+/// <summary>Serves the requests about this daemon and the others in the same handoff directory.</summary>
 internal sealed class DaemonKeeperService(DaemonHandoff self) : DaemonKeeper.DaemonKeeperBase
 {
     public override Task<ListDaemonsResponse> ListDaemons(ListDaemonsRequest request, ServerCallContext context)

@@ -12,9 +12,7 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>
-/// What only this machine can say: of its certificates, its logs, and its way to the receivers. A proxy has no <paramref name="node"/>.
-/// </summary>
+/// <summary>Serves this host's certificate status, logs and notification tests. A proxy has no <paramref name="node"/>.</summary>
 internal sealed class DiagnosticsService(
     ClusterConfig config, NodeConfig? node, IReadOnlyList<ControlledPooler> poolers,
     Func<CancellationToken, Task<GrpcClusterPeers>> peers, TimeProvider time) : Diagnostics.DiagnosticsBase
@@ -47,7 +45,7 @@ internal sealed class DiagnosticsService(
         return new() { ChecksJson = JsonSerializer.Serialize(checks, EngineJson.Default.PreflightCheckArray) };
     }
 
-    // On a thread of its own: those of the pool renew the lease.
+    // Uses a dedicated thread, because the thread pool renews the leader lease.
     public override Task<GetLogResponse> GetLog(GetLogRequest request, ServerCallContext context) =>
         Task.Factory.StartNew(() => Read(request), context.CancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 

@@ -5,8 +5,8 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Agent.Services;
 
 /// <summary>
-/// Our own failover under the client's lock. It also pauses the application hosts' poolers, which that client does not know, and leaves
-/// nothing behind.
+/// Runs a planned failover under the lock of pgsql-cluster-manager's client. It also pauses the poolers of application hosts, which that
+/// client does not know, and needs no cleanup.
 /// </summary>
 internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
 {
@@ -21,7 +21,7 @@ internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
             var plan = await failover.PlanAsync(cancellationToken);
             if (plan.Refusal is { } refusal)
             {
-                // That client looks for a synchronous standby first: that there is none comes before whatever else is wrong.
+                // That client checks for a synchronous standby first, so a missing one takes precedence over other errors.
                 throw plan.Checks.Any(c => c.Status == CheckStatus.Failed && IsWithoutStandby(c.Reason))
                     ? WithoutStandby(refusal)
                     : refusal;

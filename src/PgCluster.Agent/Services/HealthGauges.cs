@@ -2,7 +2,7 @@ using PgCluster.Engine.Health;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>What an observer sees of all nodes, and what the quorum says, for monitoring.</summary>
+/// <summary>The metrics of an observer's probes of all nodes, and of the quorum's verdict.</summary>
 internal sealed class HealthGauges(HealthMonitor monitor, HealthWatch watch, ClusterConfig config)
 {
     public void AddTo(PrometheusText text)

@@ -18,7 +18,7 @@ internal sealed class MetricsEndpoint(
 {
     private readonly double _configHash = HashOf(configFile);
 
-    /// <summary>As the agent judges it: a server of another cluster is no primary and no replica of this one.</summary>
+    /// <summary>The agent's view, in which a server of another cluster is neither a primary nor a standby.</summary>
     private NodeReport? Report => node.LastStatus is { } last ? meter.Measure(node.Describe(last)) : null;
 
     private WalEnd End => meter.End;

@@ -12,7 +12,7 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>The agent API of one node on the wire.</summary>
+/// <summary>Serves the agent API of one node.</summary>
 internal sealed class NodeAgentService(
     AgentCommands node, ClusterManager manager, DataLossCheck dataLoss, LagMeter? lag = null, Func<AgentInspection>? inspect = null)
     : NodeAgent.NodeAgentBase

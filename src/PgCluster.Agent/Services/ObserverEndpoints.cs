@@ -5,7 +5,7 @@ using PgCluster.Engine.Health;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>What monitoring asks an observer over HTTP: whether its word still counts, and what it sees.</summary>
+/// <summary>An observer's HTTP endpoints, which report whether its vote still counts and the results of its probes.</summary>
 internal sealed class ObserverEndpoints(HealthMonitor monitor, HealthGauges gauges, ClusterConfig config, string name)
 {
     private static readonly string[] Methods = ["GET", "HEAD", "OPTIONS"];

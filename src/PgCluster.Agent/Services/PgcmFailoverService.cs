@@ -13,7 +13,7 @@ namespace PgCluster.Agent.Services;
 internal sealed class PgcmFailoverService(IReadOnlyList<ControlledPooler> poolers, IPgcmMigration migration, TimeProvider time)
     : Failover.FailoverBase
 {
-    // One pause for all of that client's calls: it has no token of its own to tell us.
+    // That client sends no token, so all of its calls share one pause.
     private const string LeaseId = "pgcm";
 
     public override Task<HealthCheckResponse> health_check(Protos.Pgcm.Empty request, ServerCallContext context) =>
@@ -24,7 +24,7 @@ internal sealed class PgcmFailoverService(IReadOnlyList<ControlledPooler> pooler
         await Task.WhenAll(poolers.Select(p => p.LetLoginsEndAsync(context.CancellationToken)));
         var created = time.GetUtcNow();
 
-        // It means "never" by 0, and here every pause ends.
+        // The client sends 0 for "never", but every pause must expire.
         var expiry = request.Expiry == 0 ? PauseLeases.Longest : TimeSpan.FromSeconds(request.Expiry);
         try
         {
@@ -79,16 +79,15 @@ internal sealed class PgcmFailoverService(IReadOnlyList<ControlledPooler> pooler
 }
 
 /// <summary>
-/// What moves the primary for pgsql-cluster-manager's client, which holds the lock in etcd and pauses the nodes' poolers itself. Errors are
-/// <see cref="RpcException"/> with its words.
+/// Moves the primary for pgsql-cluster-manager's client, which holds the lock in etcd and pauses the nodes' poolers itself. Errors are
+/// <see cref="RpcException"/> with pgsql-cluster-manager's messages.
 /// </summary>
 internal interface IPgcmMigration
 {
     /// <summary>Moves the primary, or begins to: the client waits for the address in etcd.</summary>
-    /// <param name="actor">Who asks.</param>
     /// <returns>The node and the address that it will be published by.</returns>
     Task<(string Node, string Address)> MigrateAsync(string actor, CancellationToken cancellationToken);
 
-    /// <summary>Takes back what moving left behind; success when that is nothing.</summary>
+    /// <summary>Cleans up after the move. Succeeds if there is nothing to clean up.</summary>
     Task UnmigrateAsync(CancellationToken cancellationToken);
 }

@@ -5,7 +5,7 @@ using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>The keeper API of the poolers this process keeps, on the wire.</summary>
+/// <summary>Serves the requests about the poolers that this process controls.</summary>
 internal sealed class PoolerKeeperService(IReadOnlyList<ControlledPooler> poolers) : PoolerKeeper.PoolerKeeperBase
 {
     public override async Task<GetPoolerResponse> GetPooler(GetPoolerRequest request, ServerCallContext context) => new()
@@ -32,7 +32,7 @@ internal sealed class PoolerKeeperService(IReadOnlyList<ControlledPooler> pooler
     {
         var pooler = Find(request.Pooler);
 
-        // No login ends at a primary that is gone.
+        // A login to a failed primary would never finish.
         if (!PromotionPause.Is(request.LeaseId))
         {
             await pooler.LetLoginsEndAsync(context.CancellationToken);

@@ -12,7 +12,7 @@ internal sealed class PrometheusText(string labels)
     private readonly StringBuilder _text = new();
     private string _metric = "";
 
-    /// <summary>name="value", whatever is in the value.</summary>
+    /// <summary>Formats name="value", and escapes the value.</summary>
     public static string Label(string name, string value) =>
         $"{name}=\"{new StringBuilder(value).Replace(@"\", @"\\").Replace("\"", "\\\"").Replace("\n", @"\n")}\"";
 

@@ -5,8 +5,8 @@ using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Agent.Services;
 
-/// <summary>What monitoring asks a proxy over HTTP.</summary>
-/// <param name="kept">The pooler, when this proxy keeps its pauses.</param>
+/// <summary>A proxy's HTTP endpoints for monitoring.</summary>
+/// <param name="kept">The pooler, if this proxy controls its pauses.</param>
 internal sealed class ProxyEndpoints(
     ClusterConfig config, string name, PoolerFollower follower, LeasedKey report, IReadOnlyList<ControlledPooler> kept)
 {

@@ -4,7 +4,6 @@ using PgCluster.Agent.Commands;
 
 namespace PgCluster.Agent.Settings;
 
-/// <summary><c>pgcluster access</c>.</summary>
 internal static class AccessCommand
 {
     private static readonly Argument<string[]> Rules = new("rules")

@@ -6,7 +6,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Settings;
 
-/// <summary><c>pgcluster settings</c>.</summary>
 internal static class SettingsCommand
 {
     private static readonly Option<bool> NoRestart = new("--no-restart") { Description = "Leave settings that require a restart pending." };

@@ -4,8 +4,7 @@ namespace PgCluster.Client;
 internal sealed class DaemonClient(ClusterSites sites)
 {
     /// <summary>
-    /// The daemons of the cluster: those of every machine whose agent, or whose proxy with an address, answers. Silent has an error for
-    /// each that does not.
+    /// The daemons of every host whose agent, or whose proxy with an address, responds. Silent has an error for each other host.
     /// </summary>
     public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> ListAsync(
         CancellationToken cancellationToken)

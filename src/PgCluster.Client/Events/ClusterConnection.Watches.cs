@@ -3,7 +3,7 @@ using PgCluster.Engine.Features.Events;
 
 namespace PgCluster.Client;
 
-// What has happened to the cluster, and what happens from now on.
+// The cluster's history and event streams.
 internal sealed partial class ClusterConnection
 {
     /// <summary>The history, newest first.</summary>

@@ -5,23 +5,22 @@ using PgCluster.Engine.Health;
 namespace PgCluster.Client;
 
 /// <summary>
-/// The published primary from etcd and the split brains from the servers themselves, as one stream. Neither waits for the other: the
-/// servers are asked also while etcd is away.
+/// Merges the published primary from etcd and the split brains that probes detect into one stream. The sources are independent, so the
+/// servers are probed even while etcd is unavailable.
 /// </summary>
-/// <param name="probe">The way to the servers.</param>
-/// <param name="file">The cluster as its file has it; the members in the store are laid over it.</param>
-/// <param name="known">The cluster as it was known last, for as long as the store is silent.</param>
+/// <param name="file">The file's configuration, which the members in etcd override.</param>
+/// <param name="known">The last known configuration, used while etcd does not respond.</param>
 internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, ClusterConfig file, ClusterConfig known, TimeProvider time)
 {
-    // Who reads slowly keeps etcd and the looks waiting, not this process's memory filling.
+    // A slow reader delays the watch and the probes instead of filling memory.
     private const int Capacity = 64;
 
     private readonly Channel<bool> _membersChanged = Channel.CreateBounded<bool>(1);
     private volatile ClusterConfig _now = known;
     private PrimaryChange? _last;
 
-    /// <summary>The published primary now, then everything that happens, until cancelled.</summary>
-    /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here.</param>
+    /// <summary>The published primary, and then every change, until cancelled.</summary>
+    /// <param name="warn">Called once each if etcd or the servers cannot be reached.</param>
     public async IAsyncEnumerable<PrimaryChange> ReadAsync(
         Action<string> warn, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -59,7 +58,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     }
 
     /// <summary>
-    /// Keeps the nodes at hand: etcd is most likely to falter just when the primary changes. Its errors are told with the primary's.
+    /// Caches the members, because etcd is most likely to fail just when the primary changes. The watch of the primary reports etcd errors.
     /// </summary>
     private Task TrackMembersAsync(CancellationToken cancellationToken) =>
         new KeyLoop(store, StoreKeys.Members, isPrefix: true, file.Agent.KeyRetryInterval, time, _ => { }).RunAsync(
@@ -70,7 +69,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
             },
             cancellationToken);
 
-    /// <summary>The split brains: whenever the cluster has other nodes, these are looked at.</summary>
+    /// <summary>Probes the servers for split brains, and follows membership changes.</summary>
     private async Task TrackServersAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
     {
         var servers = new WriterWatch(probe, time);
@@ -95,8 +94,8 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     }
 
     /// <summary>
-    /// The node at an address. etcd is asked only about an address that no known node has: news of the primary may overtake that of its
-    /// node.
+    /// The node at an address. etcd is read only for an unknown address, because the event of a new primary may arrive before that of its
+    /// membership.
     /// </summary>
     private async Task<string?> NameOfAsync(PrimaryAddress address, CancellationToken cancellationToken)
     {

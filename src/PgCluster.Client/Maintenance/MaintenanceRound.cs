@@ -3,8 +3,8 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Client;
 
 /// <summary>
-/// Work on nodes, one at a time: out of service, drain, work, wait, back into service. It holds the cluster's lock only while it drains a
-/// node, so the work may be an operation itself.
+/// Maintains one node at a time: suspend, drain, work, wait, resume. It holds the cluster's lock only while it drains a node, so the work
+/// may be an operation itself.
 /// </summary>
 /// <param name="names">The nodes, spelled as the cluster has them.</param>
 internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<string> names, TimeProvider time)
@@ -18,17 +18,17 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     public required TimeSpan Timeout { get; init; }
 
     /// <summary>
-    /// A node is only back once its agent is a new process. A host that was told to reboot looks healthy for some more seconds.
+    /// True to wait until the node's agent is a new process. A host appears healthy for some seconds after a reboot command.
     /// </summary>
     public bool WaitsForRestart { get; init; }
 
     /// <summary>Test writers on the clients' route; 0 for none.</summary>
     public int Writers { get; init; }
 
-    /// <summary>Takes what a person has to know, also after the round was cancelled.</summary>
+    /// <summary>Receives warnings for the operator, even after cancellation.</summary>
     public required Action<string> Warn { get; init; }
 
-    /// <summary>Takes what is being done or waited for.</summary>
+    /// <summary>Receives the current action or wait.</summary>
     public required Action<string> Progress { get; init; }
 
     /// <summary>What the round would do, as a sentence and as steps. Changes nothing.</summary>
@@ -81,7 +81,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     public async Task RunAsync(
         Func<ClusterNode, Task<IReadOnlyList<object>>> work, Func<NodeMaintenance, Task> report, CancellationToken cancellationToken)
     {
-        // The order is made anew each time: roles change as nodes leave and return.
+        // The order is recomputed each time, because roles change as nodes leave and return.
         while (_left.Count > 0 && await LeftAsync(cancellationToken) is [var node, ..])
         {
             _left.Remove(node.Name);
@@ -220,7 +220,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         return report;
     }
 
-    /// <summary>The nodes that are still to do: asynchronous standbys, synchronous ones, the primary.</summary>
+    /// <summary>The remaining nodes in order: asynchronous standbys, synchronous standbys, the primary.</summary>
     private async Task<ClusterNode[]> LeftAsync(CancellationToken cancellationToken)
     {
         var nodes = (await cluster.GetNodesAsync(cancellationToken)).Where(n => _left.Contains(n.Name)).ToList();

@@ -2,13 +2,13 @@ using static System.FormattableString;
 
 namespace PgCluster.Client.Pictures;
 
-/// <summary>A cluster at one moment: a headline, what is wrong, the tree and who is next in line.</summary>
+/// <summary>A snapshot of a cluster: a headline, its problems, its topology and the failover candidates.</summary>
 internal sealed record ClusterPicture(
     ClusterSummary? Summary, IReadOnlyList<ClusterNode> Nodes, IReadOnlyList<PoolerInfo> Poolers, ElectionOutlook? Election)
 {
     public IReadOnlyList<PreflightCheck> Waits { get; init; } = [];
 
-    /// <summary>Leaves out what cannot be had: the picture is wanted most while etcd is away. Not every manager holds elections.</summary>
+    /// <summary>Omits unavailable parts, because the view matters most while etcd is down. Not every manager holds elections.</summary>
     public static async Task<ClusterPicture> TakeAsync(ClusterConnection cluster, CancellationToken cancellationToken)
     {
         var summary = ClusterConnection.OrNullAsync(cluster.GetClusterAsync(cancellationToken));

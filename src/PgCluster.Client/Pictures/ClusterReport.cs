@@ -3,7 +3,7 @@ using static PgCluster.Client.Pictures.Html;
 
 namespace PgCluster.Client.Pictures;
 
-/// <summary>Gathers operations, checks and months, and makes one HTML page of them that needs neither scripts nor a network.</summary>
+/// <summary>Collects operations, checks and months into one HTML page that needs neither scripts nor a network.</summary>
 internal sealed class ClusterReport
 {
     private readonly TimeProvider _time = TimeProvider.System;
@@ -12,21 +12,19 @@ internal sealed class ClusterReport
     private readonly List<(string Title, PreflightCheck Check)> _checks = [];
     private readonly List<Article> _clusters = [];
 
-    /// <summary>Adds what writers saw to the operation that ran under them.</summary>
+    /// <summary>Adds a write gap measurement to the operation that ran during it.</summary>
     public void Add(WriteGapReport writes) => _writes.Add(writes);
 
-    /// <summary>Adds a check that was made elsewhere.</summary>
     public void Add(PreflightCheck check, string? cluster = null) =>
         _checks.Add((cluster is null ? "Checks" : $"Checks of {cluster}", check));
 
     /// <summary>Adds an operation. Several of one cluster become its history.</summary>
-    /// <param name="report">The operation.</param>
-    /// <param name="cluster">Is asked for the topology after a failover that this process ran; null to go without.</param>
+    /// <param name="cluster">Provides the topology after a failover that this process ran; null to omit it.</param>
     public async Task AddAsync(OperationReport report, ClusterConnection? cluster, CancellationToken cancellationToken)
     {
         var nodes = report.Plan?.Nodes is not null && cluster?.Name == report.Cluster ? await cluster.GetNodesAsync(cancellationToken) : [];
 
-        // After another failover the nodes no longer show what this one left.
+        // After a later failover, the nodes do not show the result of this one.
         var isCurrent = nodes.Any(
             n => TopologyTree.Writes(n) && n.Name == report.NewPrimary && (report.Timeline == 0 || n.Timeline == report.Timeline));
         _operations.Add((report, isCurrent ? nodes : null));
@@ -55,7 +53,7 @@ internal sealed class ClusterReport
     {
         var (from, now) = (new DateTimeOffset(day.Year, day.Month, 1, 0, 0, 0, TimeSpan.Zero), _time.GetUtcNow());
 
-        // PowerShell makes the year 1 of a bare number.
+        // PowerShell converts a bare number to a date in the year 1.
         if (from > now || from.Year < 2000)
         {
             throw new PgClusterException(
@@ -70,7 +68,7 @@ internal sealed class ClusterReport
         _clusters.Add(new(title, new HistoryArticle(history, from, from.AddMonths(1) < now ? from.AddMonths(1) : now).Draw(title, isCut)));
     }
 
-    /// <summary>The page, the worst check first; null when nothing was added that makes one.</summary>
+    /// <summary>The page, with the worst check first; null if there is nothing to report.</summary>
     public string? ToHtml()
     {
         List<Article> articles =

@@ -4,7 +4,7 @@ using static PgCluster.OperationTimeline;
 
 namespace PgCluster.Client.Pictures;
 
-/// <summary>The report of a span of a cluster's history. What the history has outside of the span tells who led at its ends.</summary>
+/// <summary>The report of a period of a cluster's history. Entries outside the period identify the primary at its start and end.</summary>
 internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, DateTimeOffset from, DateTimeOffset to)
 {
     private const int MostPauses = 20;
@@ -12,7 +12,7 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
     private readonly List<OperationReport> _within =
         [.. history.Where(r => r.StartedAt >= from && r.StartedAt < to).OrderByDescending(r => r.StartedAt)];
 
-    /// <summary>A handover repeats the pause of its failover, which has an entry of its own.</summary>
+    /// <summary>A drain repeats the pause of its failover, which has an entry of its own.</summary>
     private IEnumerable<OperationReport> Pauses =>
         _within.Where(r => r.PausedSeconds is not null && r.Steps.All(s => s.Name != StepNames.Failover));
 

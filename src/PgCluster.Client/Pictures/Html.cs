@@ -3,7 +3,7 @@ using System.Net;
 
 namespace PgCluster.Client.Pictures;
 
-/// <summary>Markup. It is made only of literals; whatever stands in their holes is encoded, unless it is markup itself.</summary>
+/// <summary>Markup built from string literals. Interpolated values are encoded, unless they are markup themselves.</summary>
 internal readonly struct Html
 {
     private readonly string? _markup;

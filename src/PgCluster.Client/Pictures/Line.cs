@@ -2,7 +2,7 @@ using System.Text;
 
 namespace PgCluster.Client.Pictures;
 
-/// <summary>The value is a terminal's code for the tone, the name a report's class.</summary>
+/// <summary>Each value is a terminal's SGR code, and each name is a CSS class of the reports.</summary>
 internal enum Tone
 {
     Plain = 0,
@@ -14,7 +14,7 @@ internal enum Tone
     Info = 36,
 }
 
-/// <summary>One line of coloured text. What is added to it can neither steer a terminal nor begin another line.</summary>
+/// <summary>One line of coloured text. Added text cannot inject escape sequences or line breaks.</summary>
 internal sealed class Line
 {
     private readonly List<(string Text, Tone Tone)> _parts = [];
@@ -29,7 +29,7 @@ internal sealed class Line
         return this;
     }
 
-    /// <summary>Adds a remark two blanks further, if there is one.</summary>
+    /// <summary>Appends two spaces and the text, unless it is empty.</summary>
     public Line Note(string? text, Tone tone = Tone.Plain) => string.IsNullOrEmpty(text) ? this : Add("  ").Add(text, tone);
 
     public string ToTerminal(int width, bool colours)
@@ -48,7 +48,7 @@ internal sealed class Line
     public override string ToString() => string.Concat(_parts.Select(p => p.Text)).TrimEnd();
 }
 
-/// <summary>What the live view and the reports say alike.</summary>
+/// <summary>The wording that the live view and the reports share.</summary>
 internal static class Words
 {
     public static Tone ToneOf(CheckStatus status) =>

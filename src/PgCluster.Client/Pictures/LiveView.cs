@@ -3,8 +3,8 @@ using static System.FormattableString;
 
 namespace PgCluster.Client.Pictures;
 
-/// <summary>What <c>Show-PgCluster</c> and <c>pgcluster top</c> show. It only reads.</summary>
-/// <param name="interval">Time between two looks; null for two seconds.</param>
+/// <summary>The read-only view of <c>Show-PgCluster</c> and <c>pgcluster top</c>.</summary>
+/// <param name="interval">The refresh interval; null for two seconds.</param>
 internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? interval)
 {
     private const int MostRows = 60;
@@ -23,7 +23,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
     public async Task<IEnumerable<string>> OnceAsync(CancellationToken cancellationToken) =>
         (await ClusterPicture.TakeAsync(cluster, cancellationToken)).Draw(cluster.Name).Select(line => line.ToString());
 
-    /// <summary>Takes over the terminal until q is pressed or it is cancelled. What does not answer is shown, and asked again.</summary>
+    /// <summary>Takes over the terminal until q is pressed or the token is cancelled. Failed requests are shown and retried.</summary>
     public async Task RunAsync(Screen screen, CancellationToken cancellationToken)
     {
         screen.Enter();
@@ -41,7 +41,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
         }
     }
 
-    /// <summary>Never waits for the cluster: keys have to work while it is silent.</summary>
+    /// <summary>Never waits for the cluster, so that keys work while it does not respond.</summary>
     private async Task DrawAsync(Screen screen, CancellationToken token)
     {
         List<Line> picture = [Line.Of(cluster.Name, Tone.Strong).Note("loading…", Tone.Faint)];
@@ -55,7 +55,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
             {
                 'e' => ("events", null),
 
-                // A key that is held down must not pile up questions.
+                // A key that is held down must not pile up requests.
                 _ when pane.Lines is { IsCompleted: false } => pane,
                 'c' => ($"checks at {clock}", OrErrorAsync(ChecksAsync(token))),
                 'h' => ($"history at {clock}", OrErrorAsync(HistoryAsync(token))),
@@ -96,7 +96,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
 
         var lags = _lags[node.Name] = [.. _lags.GetValueOrDefault(node.Name, []).TakeLast(TrendLength - 1), lag];
 
-        // Less than a page of WAL must not look like a mountain.
+        // A lag of less than one WAL page must not fill the scale.
         var top = Math.Max(lags.Max(), 8192);
         return string.Concat(lags.Select(one => "▁▂▃▄▅▆▇"[(int)(6 * one / top)])).PadLeft(TrendLength);
     }

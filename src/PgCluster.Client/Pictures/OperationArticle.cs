@@ -47,7 +47,7 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
             yield return Of($"<h2>Timeline</h2>{Timeline(0, _timeline.Seconds)}");
         }
 
-        // Beside a long copy the pause is a hair.
+        // The pause would be barely visible on the scale of a long copy.
         if (_timeline.Pause is var (from, to) && to - from < _timeline.Seconds / 10)
         {
             var margin = (to - from) / 4;

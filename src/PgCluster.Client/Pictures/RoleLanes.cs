@@ -1,6 +1,6 @@
 namespace PgCluster.Client.Pictures;
 
-/// <summary>What a node was from a moment on: primary, standby, changing, down or unknown.</summary>
+/// <summary>A node's role from a given time: primary, standby, changing, down or unknown.</summary>
 internal sealed record RoleSince(double Seconds, string Role);
 
 /// <summary>The roles of nodes during an operation, as far as its steps prove them.</summary>

@@ -13,7 +13,7 @@ internal sealed class Screen(Action<string> write, Func<char?> readKey, Func<(in
 
     internal char? ReadKey() => readKey() is { } key ? char.ToLowerInvariant(key) : null;
 
-    /// <summary>Changes to the second screen, without cursor and wrapping.</summary>
+    /// <summary>Switches to the alternate screen, and turns off the cursor and line wrapping.</summary>
     internal void Enter() => write("\e[?1049h\e[?25l\e[?7l");
 
     internal void Leave() => write("\r\n\e[?7h\e[?25h\e[?1049l");

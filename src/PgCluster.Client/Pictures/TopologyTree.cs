@@ -3,7 +3,7 @@ using static System.FormattableString;
 namespace PgCluster.Client.Pictures;
 
 /// <summary>
-/// Each standby under the node it replicates from, each pooler under the node it leads to. A second primary is a second root.
+/// Each standby under the node it replicates from, each pooler under the node it points to. A second primary is a second root.
 /// </summary>
 internal static class TopologyTree
 {
@@ -12,7 +12,7 @@ internal static class TopologyTree
     {
         List<(string Branch, ClusterNode? Node, PoolerInfo? Pooler)> rows = [];
 
-        // The roots come first; what is left after them replicates in a circle.
+        // The roots come first. Any nodes that remain replicate in a cycle.
         foreach (var node in nodes.OrderBy(n => nodes.Any(above => above.Name == n.Upstream)).ThenBy(n => !Writes(n)).Where(IsLeft))
         {
             Hang(node, "", "");

@@ -8,7 +8,7 @@ namespace PgCluster.Client;
 internal sealed partial class ClusterConnection
 {
     /// <summary>The route that points this cluster's poolers to another database, or back. Nothing happens before it is prepared.</summary>
-    /// <param name="runId">The move: what its pointer in the source database carries.</param>
+    /// <param name="runId">The id of the move, as stored in the source database.</param>
     /// <param name="host">Host of the other database, as the poolers reach it.</param>
     /// <param name="port">Its TCP port.</param>
     /// <param name="database">The other database.</param>
@@ -20,7 +20,7 @@ internal sealed partial class ClusterConnection
         Guid runId, string host, int port, string database, string sourceDatabase, string holder, bool back = false) =>
         OpenRoute(new Redirect(runId, RedirectState.Pending, host, port, database, sourceDatabase), new MoveServers(), holder, back);
 
-    /// <summary>The same for two databases, whose servers are asked who they are.</summary>
+    /// <summary>Opens the route for two databases, and queries their servers for their identities.</summary>
     /// <param name="databases">In the direction of the original move, also for a rollback.</param>
     internal async Task<IClientRoute> OpenRouteAsync(
         Guid runId, SwitchoverDatabases databases, string holder, bool back, CancellationToken cancellationToken)
@@ -45,7 +45,7 @@ internal sealed partial class ClusterConnection
         return OpenRoute(redirect, servers, holder, back);
     }
 
-    // The route reads the members itself, under the cluster's lock: a copy may take hours. Keepers are called by address.
+    // The route reads the members itself under the cluster's lock, because a copy may take hours. Controllers are called by address.
     private PoolerRoute OpenRoute(Redirect redirect, MoveServers servers, string holder, bool back)
     {
         Require(ManagerCapability.Agents, "repointing the poolers in a database move");

@@ -6,10 +6,7 @@ using PgCluster.Switchover;
 
 namespace PgCluster.Client;
 
-/// <summary>
-/// The two databases of a switchover: everything cmdlets and the command line do with them goes through here. Errors are
-/// <see cref="PgClusterException"/>.
-/// </summary>
+/// <summary>The two databases of a database move, as cmdlets and commands use them. Errors are <see cref="PgClusterException"/>.</summary>
 internal sealed class SwitchoverClient : IAsyncDisposable
 {
     private const string BothTakeWrites =
@@ -29,12 +26,12 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         _home = new(targetUri, sourceUri, isHome: true, _node, limits, time);
     }
 
-    /// <summary>Opens a switchover. Asks nobody yet.</summary>
+    /// <summary>Opens a database move without connecting.</summary>
     /// <param name="sourceUri">libpq URI of the database the application came from.</param>
     /// <param name="targetUri">libpq URI of the database it goes to.</param>
     /// <param name="limits">Time limits and lock numbers; null for the defaults.</param>
     /// <param name="time">The clock; null for the system's.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a URI cannot be read, and which.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a URI is invalid.</exception>
     public static SwitchoverClient Open(string sourceUri, string targetUri, SwitchoverLimits? limits = null, TimeProvider? time = null)
     {
         limits ??= new SwitchoverLimits();
@@ -54,16 +51,16 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     public async Task<bool> IsDefinedAsync(CancellationToken cancellationToken) =>
         (await _away.ReadSourceAsync(cancellationToken))?.Defined is not null;
 
-    /// <summary>Prepares both databases and remembers what is to be moved and how. Repeating it changes the options.</summary>
+    /// <summary>Prepares both databases and stores the options of the move. A repeated call changes the options.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StaleDatabase"/>: the source was switched away from already; <see cref="Reason.SwitchoverNotReady"/>: a run is in
+    /// <see cref="Reason.StaleDatabase"/>: the source has already been moved; <see cref="Reason.SwitchoverNotReady"/>: a run is in
     /// progress; <see cref="Reason.PreflightFailed"/>: the two are the same database, or the move's tables would stop a subscriber.
     /// </exception>
     public async Task<SwitchoverStatus> DefineAsync(SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
 
-        // Neither a subscription nor the schema is tried here.
+        // These options skip the trials of a subscription and of the schema.
         var facts = await _away.ReadFactsAsync(
             options with { Engine = SwitchoverEngine.Changelog, CopySchema = false, CopyRoles = false }, cancellationToken);
         if (facts.SameDatabase)
@@ -115,7 +112,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
                 definition = definition with { Engine = SwitchoverEngine.Auto, TargetId = null };
 
-                // What an interrupted run of other options left behind would be taken for this one's.
+                // The leftovers of an interrupted run with other options would be mistaken for this run's.
                 await _away.Cleanup.AbandonAsync(row, cancellationToken);
             }
 
@@ -157,7 +154,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         $"Move the application from {plan.From} to {plan.To}: {FailoverText.CountSteps(plan)}";
 
     /// <summary>
-    /// Looks at both databases and makes the plan. Changes nothing. An observer of the run that takes progress is told how far the copy is.
+    /// Checks both databases and creates the plan. Changes nothing. An observer of the run that accepts progress receives that of the copy.
     /// </summary>
     public async Task<IOperation> PrepareAsync(MoveRequest request, CancellationToken cancellationToken)
     {
@@ -170,8 +167,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         return move;
     }
 
-    /// <summary>Where the switchover stands.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: none was prepared in the source.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: no move was prepared in the source.</exception>
     public async Task<SwitchoverStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
         var (source, target) = await _away.RequireAsync(cancellationToken);
@@ -181,7 +177,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var (targetVersion, others) = await _away.OnTargetAsync(c => LookAsync(c, isNext: true));
         var way = Next(source);
 
-        // A rollback that runs is agreed on in the target, which is in charge.
+        // A running rollback is coordinated in the target, which is the active database.
         var log = (target.Pointer == SwitchoverPointer.InProgress ? way : _away).Log;
         var view = await SwitchoverReplay.ReadAsync(log, cancellationToken);
         var (words, progress) = SwitchoverStatusText.Parse(view.LastStatus);
@@ -221,7 +217,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             (side.PostgreSqlVersion.ToString(2), await SwitchoverObjects.ReadConnectionsAsync(side, isNext, cancellationToken));
     }
 
-    /// <summary>Calls off the run that the nodes have begun, a rollback too. Past the flip it does not listen any more.</summary>
+    /// <summary>Cancels the running move or rollback. Has no effect after the cutover.</summary>
     public async Task StopAsync(string why, CancellationToken cancellationToken)
     {
         var (source, _) = await _away.RequireAsync(cancellationToken);
@@ -231,18 +227,18 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes the switchover ready to begin anew: calls off what runs, waits until it has really stopped, and removes what it left behind on
-    /// both sides: what keeps and carries changes, the rows it copied, and the schema when it brought that over.
+    /// Resets the move so that it can start again. Cancels a run, waits until it has stopped, and removes its leftovers on both sides: the
+    /// objects that capture and replicate changes, the copied rows, and the schema if the run copied it.
     /// </summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.StaleDatabase"/>: the pointer is flipped; the way back is a rollback.
+    /// <see cref="Reason.StaleDatabase"/>: the cutover has happened, and only a rollback reverts it.
     /// </exception>
     public async Task ResetAsync(CancellationToken cancellationToken)
     {
         var (source, target) = await _away.RequireAsync(cancellationToken);
         if (source.WasLeft || target.WasLeft)
         {
-            // A leader would say hello before it is refused, and the log would no longer say that the switchover is done.
+            // A leader would log its hello message before it is refused, and the log would stop showing the move as done.
             throw new PgClusterException(
                 Reason.StaleDatabase,
                 "the cutover has already happened; run Start-PgSwitchover -Rollback to move back, "
@@ -258,8 +254,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         await _away.OnSourceAsync(c => SwitchoverObjects.DefineAsync(c, null, source.Definition, cancellationToken));
     }
 
-    /// <summary>Ends the way back: nothing flows any more, and the old database stays as it is, refusing writes.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: the pointer is not flipped.</exception>
+    /// <summary>Stops reverse replication. The old database keeps its data, and still refuses writes.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: the cutover has not happened.</exception>
     public async Task<SwitchoverStatus> CompleteAsync(CancellationToken cancellationToken)
     {
         var (source, target) = await _away.RequireAsync(cancellationToken);
@@ -278,7 +274,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     }
 
     /// <summary>The message log, oldest first.</summary>
-    /// <param name="after">Only rows behind this id.</param>
+    /// <param name="after">Only rows with a greater id are returned.</param>
     public async Task<IReadOnlyList<SwitchoverLogEntry>> ReadLogAsync(long after, CancellationToken cancellationToken)
     {
         await _away.RequireAsync(cancellationToken);
@@ -292,7 +288,6 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         return entries;
     }
 
-    /// <summary>Closes every connection.</summary>
     public async ValueTask DisposeAsync()
     {
         await _home.DisposeAsync();
@@ -311,7 +306,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         }
     }
 
-    /// <summary>The direction that the next run takes: out of the database that is in charge.</summary>
+    /// <summary>The direction of the next run, which is away from the active database.</summary>
     private Direction Next(SwitchoverStateRow source) => source.WasLeft ? _home : _away;
 
     private void RefuseOtherTarget(SwitchoverStateRow source, SwitchoverStateRow target)
@@ -333,7 +328,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         }
         catch (PgClusterException)
         {
-            // Preflight says what is wrong with a source that does not answer.
+            // The preflight checks report a source that does not respond.
             return null;
         }
     }
@@ -372,7 +367,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var facts = await _away.ReadFactsAsync(options, cancellationToken);
         if (interrupted is not null && options.Engine is SwitchoverEngine.Auto)
         {
-            // Its engine could be chosen then; what it has copied is not given up for the other one.
+            // Prefer the engine of the interrupted run, so that its copied data is kept.
             var asBefore = options with { Engine = interrupted.Engine };
             options = new SwitchoverDefinition(asBefore, interrupted.Engine).CanResumeFrom(interrupted) ? asBefore : options;
         }
@@ -441,8 +436,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 }
 
 /// <summary>
-/// A status shows its URIs without passwords, and the next cmdlet of a pipeline connects by them. So what was given is remembered for that
-/// very string, for as long as it lives: an equal text from elsewhere gets no password.
+/// A status shows its URIs without passwords, but the next cmdlet in a pipeline connects with them. The original URI is therefore attached
+/// to that string instance for its lifetime. An equal string from elsewhere gets no password.
 /// </summary>
 internal static class ShownUris
 {
@@ -458,12 +453,11 @@ internal static class ShownUris
     internal static string AsGiven(string uri) => _given.TryGetValue(uri, out var given) ? given : uri;
 }
 
-/// <summary>What was asked of a database move.</summary>
 internal sealed record MoveRequest(bool Rollback = false, string Why = "", string Actor = "")
 {
-    /// <summary>What to move and how; null for what the source remembers.</summary>
+    /// <summary>Null to use the options that are stored in the source.</summary>
     public SwitchoverOptions? Options { get; init; }
 
-    /// <summary>Asked when the run begins: the cluster whose poolers hold the clients back, or null.</summary>
+    /// <summary>Called when the run begins. Returns the cluster whose poolers pause the clients, or null.</summary>
     public Func<ClusterConnection?> Cluster { get; init; } = () => null;
 }

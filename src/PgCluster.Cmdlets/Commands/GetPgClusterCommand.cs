@@ -123,7 +123,8 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
         (c.Primary is null, !c.Quorum, c.Nodes - c.NodesRunning, c.PoolersPaused > 0, c.Suspension is not null, c.SuspendedNodes.Count);
 
     /// <summary>
-    /// How to get a session of each cluster that a name means. An open one goes first: it may have options that its file lacks.
+    /// A session factory for each cluster that a name matches. An open session is preferred, because it may have options that its file
+    /// lacks.
     /// </summary>
     private IEnumerable<Func<PgClusterSession>> Matches(string name)
     {

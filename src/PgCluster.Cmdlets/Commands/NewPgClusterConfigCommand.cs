@@ -92,7 +92,7 @@ public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
 
         try
         {
-            // Without -Force the file system decides that it is new: a look before would be stale when the file is opened.
+            // Without -Force, CreateNew refuses an existing file. A separate check would be a race.
             await using var file = new FileStream(_path, Force ? FileMode.Create : FileMode.CreateNew, FileAccess.Write);
             await file.WriteAsync(Encoding.UTF8.GetBytes(toml), cancellationToken);
         }

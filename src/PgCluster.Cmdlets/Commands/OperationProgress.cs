@@ -36,7 +36,7 @@ internal sealed class OperationProgress(CmdletPipeline pipeline, OperationPlan p
         pipeline.Verbose(value);
     }
 
-    /// <summary>How far a copy is, in place of its step.</summary>
+    /// <summary>Shows the progress of a copy instead of its step.</summary>
     public void Report(SwitchoverProgress value) => pipeline.Progress(new ProgressRecord(
         ActivityId,
         title,

@@ -2,19 +2,17 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>How every cmdlet leads through an operation: refuse, warn, ask or show the plan, run with progress, report.</summary>
-/// <param name="pipeline">The cmdlet's.</param>
-/// <param name="operation">The operation.</param>
-/// <param name="title">Stands above the question and the progress bar.</param>
+/// <summary>Runs an operation for a cmdlet: refuses, warns, asks or shows the plan, runs with progress, and reports.</summary>
+/// <param name="title">The caption of the question and of the progress bar.</param>
 internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operation, string title)
 {
-    /// <summary>What would change: the line of -WhatIf and the question of -Confirm.</summary>
+    /// <summary>The text of -WhatIf and the question of -Confirm.</summary>
     public string Change { get => field ?? title; init; }
 
-    /// <summary>True when it cannot be taken back, and is asked about as if the cmdlet were of high impact.</summary>
+    /// <summary>True for an irreversible change, which is confirmed as if the cmdlet had ConfirmImpact.High.</summary>
     public bool IsSevere { get; init; }
 
-    /// <summary>True when it moves or restarts the primary: a person is asked, an unattended script goes on.</summary>
+    /// <summary>True if the primary moves or restarts. An interactive user must confirm, and an unattended script continues.</summary>
     public bool IsDisruptive { get; init; }
 
     /// <summary>True to show the warnings of a refused plan too.</summary>
@@ -26,14 +24,14 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
     /// <summary>What the run returns; null for nothing.</summary>
     public Func<OperationReport, object?> Result { get; init; } = report => report;
 
-    /// <summary>How it ended, in a sentence.</summary>
+    /// <summary>The outcome in one sentence.</summary>
     public Func<OperationReport, string> Summary
     {
         get => field ?? (report => report.Error is null ? $"{title}: done." : $"{title}: {report.Outcome}: {report.Error}.");
         init;
     }
 
-    /// <summary>What it is called after Ctrl+C, and what that does before the point of no return.</summary>
+    /// <summary>For the message after Ctrl+C: the operation's name, and the effect of cancelling before the point of no return.</summary>
     public (string Name, string Effect) OnStop { get; init; } = ("operation", "the completed steps will be undone where possible");
 
     /// <summary>True when no step is undone and a second run continues the first. The history has only a run that succeeded.</summary>
@@ -47,7 +45,7 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
         }
     }
 
-    /// <summary>True when there is something to do, and it is to be done.</summary>
+    /// <summary>True if there is something to do and it is confirmed.</summary>
     public async Task<bool> AskAsync()
     {
         var refusal = operation.Plan.Refusal;

@@ -18,7 +18,7 @@ public sealed class SelectPgClusterCommand : AsyncPgCmdlet
     /// <inheritdoc/>
     protected override void PrepareProcess()
     {
-        // Refuses one that was closed.
+        // Throws for a closed session.
         _ = Connection.Use();
         RunspaceSessions.Current.Remove(Connection);
         RunspaceSessions.Current.Add(Connection);

@@ -43,7 +43,7 @@ public abstract class NameCompleter : IArgumentCompleter
             // Only after null does PowerShell offer files.
             return found is [] && parameterName == nameof(ClusterCmdlet.ConfigFile) ? null! : found;
         }
-#pragma warning disable CA1031 // An error while somebody types would be shown in the middle of the line.
+#pragma warning disable CA1031 // An error during completion would be shown in the middle of the line.
         catch (Exception)
 #pragma warning restore CA1031
         {

@@ -2,7 +2,7 @@ using PgCluster.Playground;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Names of the playgrounds of this machine: a look at a directory.</summary>
+/// <summary>Names of the playgrounds on this machine, read from their directory.</summary>
 public sealed class PlaygroundCompleter : NameCompleter
 {
     /// <inheritdoc/>

@@ -3,8 +3,8 @@ using System.Management.Automation;
 namespace PgCluster.Cmdlets;
 
 /// <summary>
-/// Base of every cmdlet: its work is asynchronous and runs off the pipeline thread; what it wants to say or ask goes through a
-/// <see cref="CmdletPipeline"/>, which the pipeline thread serves until the work is over. The work never outlives its cmdlet.
+/// Base of every cmdlet. Its work runs asynchronously off the pipeline thread, and never outlives the cmdlet. Output and prompts pass
+/// through a <see cref="CmdletPipeline"/>, which the pipeline thread serves until the work finishes.
 /// </summary>
 public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
 {
@@ -39,18 +39,15 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     }
 
     /// <summary>Once, before the first record.</summary>
-    /// <param name="pipeline">Where to write to and ask.</param>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or nobody takes its output any more.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
     protected virtual Task BeginAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>For each record.</summary>
-    /// <param name="pipeline">Where to write to and ask.</param>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or nobody takes its output any more.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
     protected virtual Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Once, after the last record.</summary>
-    /// <param name="pipeline">Where to write to and ask.</param>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or nobody takes its output any more.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
     protected virtual Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Closes what the cmdlet opened, however it ended. Must not write and must not throw.</summary>
@@ -116,8 +113,8 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     }
 
     /// <summary>
-    /// Ends the cmdlet with an error. PowerShell ignores -ErrorAction for such errors, so a cmdlet that only reads honours it here.
-    /// The others do not: the next line of a script counts on what they do.
+    /// Stops the cmdlet with a terminating error. PowerShell ignores -ErrorAction for those, so a read-only cmdlet honours it here. Other
+    /// cmdlets do not, because the next line of a script depends on their effect.
     /// </summary>
     private void Fail(ErrorRecord error)
     {
@@ -194,7 +191,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         }
         catch (OperationCanceledException) when (cancel.IsCancellationRequested)
         {
-            // Ours: the cmdlet was stopped. Any other one is a timeout, and an error.
+            // The cmdlet was stopped. Any other cancellation is a timeout, and therefore an error.
         }
 #pragma warning disable CA1031 // Whatever the work threw becomes the cmdlet's error, or it would reach the user as a defect of PowerShell.
         catch (Exception e)
@@ -203,7 +200,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
             failure = ErrorTable.ToRecord(e);
         }
 
-        // The very exception that PowerShell threw at us: by its identity the engine knows which pipeline it was meant to end.
+        // Rethrows PowerShell's own exception instance, by which the engine identifies the pipeline to stop.
         thrown?.Throw();
         if (_stop.IsCancellationRequested)
         {

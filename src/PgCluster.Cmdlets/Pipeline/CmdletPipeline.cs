@@ -5,17 +5,17 @@ using System.Runtime.ExceptionServices;
 namespace PgCluster.Cmdlets;
 
 /// <summary>
-/// How the work of a cmdlet talks to PowerShell, from any thread. Only the pipeline thread touches the cmdlet: it takes what is
-/// queued here, in order, until the work is over.
+/// Gives a cmdlet's work access to PowerShell from any thread. Only the pipeline thread touches the cmdlet, and it processes this queue in
+/// order until the work finishes.
 /// </summary>
 public sealed class CmdletPipeline : IDisposable
 {
-    /// <summary>Records that may wait for a slow consumer; who writes more waits for it.</summary>
+    /// <summary>The number of records that can be queued for a slow consumer. Further writes wait.</summary>
     public const int Capacity = 64;
 
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(200);
 
-    // A connection outlives the cmdlets that use it; what it logs belongs to the one whose work is asking.
+    // A connection outlives the cmdlets that use it, so its log goes to the cmdlet that is calling it.
     private static readonly AsyncLocal<CmdletPipeline?> Ambient = new();
 
     private readonly AsyncPgCmdlet _cmdlet;
@@ -39,7 +39,7 @@ public sealed class CmdletPipeline : IDisposable
         _token = cancel.Token;
     }
 
-    /// <summary>The pipeline of the work that this code runs for; null outside of any.</summary>
+    /// <summary>The pipeline of the calling cmdlet; null outside a cmdlet.</summary>
     internal static CmdletPipeline? Current
     {
         get => Ambient.Value;
@@ -53,7 +53,9 @@ public sealed class CmdletPipeline : IDisposable
         set => _origin.Value = value;
     }
 
-    /// <summary>Writes an object; waits while <see cref="Capacity"/> of them are not taken yet. Dropped when the cmdlet is over.</summary>
+    /// <summary>
+    /// Writes an object, and waits while <see cref="Capacity"/> objects are queued. Discards it if the cmdlet has finished.
+    /// </summary>
     /// <exception cref="OperationCanceledException">The cmdlet was stopped.</exception>
     public Task WriteAsync(object value) => WriteFromAsync(Origin, value);
 
@@ -78,19 +80,16 @@ public sealed class CmdletPipeline : IDisposable
         cmdlet.WriteError(error.For(cmdlet));
     });
 
-    /// <summary>What is being done to whom.</summary>
+    /// <summary>Writes to the verbose stream.</summary>
     public void Verbose(string text) => Post(cmdlet => cmdlet.WriteVerbose(VisibleText.Of(text)));
 
-    /// <summary>Detail for those who look for a fault.</summary>
+    /// <summary>Writes to the debug stream.</summary>
     public void Debug(string text) => Post(cmdlet => cmdlet.WriteDebug(VisibleText.Of(text)));
 
-    /// <summary>Something unexpected that does not keep the cmdlet from going on.</summary>
+    /// <summary>Writes to the warning stream.</summary>
     public void Warning(string text) => Post(cmdlet => cmdlet.WriteWarning(VisibleText.Of(text)));
 
-    /// <summary>
-    /// A warning that is seen also while the cmdlet is being stopped, when PowerShell takes nothing on its streams any more: then it
-    /// goes to the host.
-    /// </summary>
+    /// <summary>Writes a warning. While the cmdlet is stopping, its streams are closed, so the warning goes to the host.</summary>
     public void Announce(string text) => Enqueue(new Item(
         cmdlet =>
         {
@@ -104,7 +103,7 @@ public sealed class CmdletPipeline : IDisposable
             }
             catch (PipelineStoppedException)
             {
-                // Stopped in this very moment: the host it is.
+                // The cmdlet has just been stopped, so write to the host.
             }
 
             cmdlet.Host?.UI?.WriteWarningLine(VisibleText.Of(text));
@@ -119,7 +118,7 @@ public sealed class CmdletPipeline : IDisposable
     {
         lock (_gate)
         {
-            // What is shown later must not change under the hands of who wrote it.
+            // Copied, because the caller may change the record before it is shown.
             _progress[record.ActivityId] = new ProgressRecord(
                 record.ActivityId, VisibleText.Of(record.Activity), VisibleText.Of(record.StatusDescription))
             {
@@ -134,11 +133,11 @@ public sealed class CmdletPipeline : IDisposable
         Post(static _ => { });
     }
 
-    /// <summary>Does something on the pipeline thread that only it may do, and returns what came of it.</summary>
-    /// <exception cref="OperationCanceledException">The cmdlet is over, was stopped, or PowerShell ended it while it was asked.</exception>
+    /// <summary>Runs a function on the pipeline thread, and returns its result.</summary>
+    /// <exception cref="OperationCanceledException">The cmdlet has finished, or was stopped before or during the call.</exception>
     public Task<T> AskAsync<T>(Func<PSCmdlet, T> question)
     {
-        // Without this option the work would go on inside SetResult, on the pipeline thread.
+        // Without this option the work would continue inside SetResult, on the pipeline thread.
         var reply = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
         var queued = Enqueue(new Item(
             cmdlet => reply.TrySetResult(question(cmdlet)),
@@ -156,23 +155,23 @@ public sealed class CmdletPipeline : IDisposable
     internal Task<T> RunScriptAsync<T>(PgClusterSession? session, Func<PSCmdlet, T> script) =>
         AskAsync(cmdlet => session is null ? script(cmdlet) : RunspaceSessions.Current.WithDefault(session, () => script(cmdlet)));
 
-    /// <summary>ShouldProcess, with what kept it from being asked.</summary>
+    /// <summary>Calls ShouldProcess, and also returns whether -WhatIf applied.</summary>
     /// <param name="description">What -WhatIf prints.</param>
     /// <param name="warning">What -Confirm asks.</param>
     /// <param name="caption">The question's title.</param>
-    /// <exception cref="PgCmdletException">There is nobody to ask.</exception>
+    /// <exception cref="PgCmdletException">The host cannot prompt.</exception>
     public Task<(bool Yes, bool WhatIf)> ShouldProcessAsync(string description, string warning, string caption) =>
         ShouldProcessAsync(description, warning, caption, isSevere: false);
 
     /// <summary>
-    /// ShouldProcess for a cmdlet whose impact shows only in its plan: what is severe is asked about as if the cmdlet were of high impact,
-    /// unless -Confirm was given or nothing is to be asked.
+    /// ShouldProcess for a cmdlet whose impact depends on its plan. A severe change is confirmed as with ConfirmImpact.High, unless
+    /// -Confirm was given or confirmation is turned off.
     /// </summary>
     /// <param name="description">What -WhatIf prints.</param>
-    /// <param name="warning">What is asked.</param>
+    /// <param name="warning">The confirmation question.</param>
     /// <param name="caption">The question's title.</param>
-    /// <param name="isSevere">True when it cannot be taken back.</param>
-    /// <exception cref="PgCmdletException">There is nobody to ask.</exception>
+    /// <param name="isSevere">True for an irreversible change.</param>
+    /// <exception cref="PgCmdletException">The host cannot prompt.</exception>
     public async Task<(bool Yes, bool WhatIf)> ShouldProcessAsync(string description, string warning, string caption, bool isSevere)
     {
         (description, warning) = (VisibleText.Of(description), VisibleText.Of(warning));
@@ -194,23 +193,20 @@ public sealed class CmdletPipeline : IDisposable
     }
 
     /// <summary>
-    /// After ShouldProcess has said yes: asks a person before a change that clients feel and that loses nothing, such as a move of the
-    /// primary. Where nobody can answer it goes on, so that a scheduled script needs no -Confirm:$false.
+    /// After ShouldProcess, confirms a change that disrupts clients but loses no data, such as a planned failover. An unattended session
+    /// continues, so that a scheduled script needs no -Confirm:$false.
     /// </summary>
-    /// <param name="question">What is asked.</param>
     public Task<bool> ConfirmDisruptionAsync(string question) =>
         AskAsync(cmdlet => Question.AskIfAttended(cmdlet, VisibleText.Of(question)));
 
     /// <summary>ShouldContinue: a question that -Confirm:$false does not answer.</summary>
-    /// <param name="query">The question.</param>
-    /// <param name="caption">Its title.</param>
     public Task<bool> ShouldContinueAsync(string query, string caption) =>
         AskAsync(cmdlet => cmdlet.ShouldContinue(VisibleText.Of(query), caption));
 
     /// <inheritdoc/>
     public void Dispose() => _queue.Dispose();
 
-    /// <summary>The work is over: what is written from now on is dropped, what is asked is refused.</summary>
+    /// <summary>Marks the work as finished. Later writes are discarded, and later prompts are refused.</summary>
     internal void Complete()
     {
         lock (_gate)
@@ -219,7 +215,7 @@ public sealed class CmdletPipeline : IDisposable
             _queue.CompleteAdding();
         }
 
-        // Who still waits for a slot, forgotten by the work, finds the cmdlet over instead of waiting for ever.
+        // Releases abandoned writers, which would otherwise wait for a slot forever.
         _slots.Release(int.MaxValue / 2);
     }
 
@@ -244,7 +240,7 @@ public sealed class CmdletPipeline : IDisposable
             ShowProgress(ref thrown);
         }
 
-        // Also after an error: a bar that nobody takes away stays on the screen.
+        // Even after an error, because an uncompleted progress bar stays on the screen.
         Try(CompleteProgress, ref thrown);
         return thrown;
     }
@@ -313,7 +309,7 @@ public sealed class CmdletPipeline : IDisposable
         }
     }
 
-    /// <summary>Milliseconds until something of the progress may be shown; -1 when nothing waits.</summary>
+    /// <summary>Milliseconds until the next progress update is due; -1 if none is pending.</summary>
     private int ProgressDue()
     {
         lock (_gate)
@@ -364,7 +360,7 @@ public sealed class CmdletPipeline : IDisposable
 
         foreach (var record in _shown.Values.Where(r => r.RecordType != ProgressRecordType.Completed))
         {
-            // A new record: the one shown before may be kept by whoever collects them.
+            // A new record, because a collector may still hold the previous one.
             cmdlet.WriteProgress(new ProgressRecord(
                 record.ActivityId, record.Activity, record.StatusDescription) { RecordType = ProgressRecordType.Completed });
         }

@@ -3,15 +3,14 @@ using System.Reflection;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Whether ShouldProcess would ask, and whether anybody could answer.</summary>
+/// <summary>Determines whether ShouldProcess would prompt, and whether a user could answer.</summary>
 internal static class Question
 {
     /// <summary>
-    /// True where a question would be asked on a console whose input is no terminal: an open pipe would let it wait for ever, and an empty
-    /// line would count as yes.
+    /// True if the cmdlet would prompt on a console whose input is not a terminal. An open pipe would block forever, and an empty line
+    /// would count as yes.
     /// </summary>
-    /// <param name="cmdlet">Who asks.</param>
-    /// <param name="isSevere">Whether it asks as one of high impact, whatever it is declared as.</param>
+    /// <param name="isSevere">True to assume ConfirmImpact.High.</param>
     public static bool CannotPrompt(PSCmdlet cmdlet, bool isSevere) =>
         cmdlet.Host.Name == "ConsoleHost" && IsAsked(cmdlet, isSevere) && IsInputRedirected(cmdlet);
 
@@ -22,11 +21,11 @@ internal static class Question
             : ConfirmImpact.High;
 
     /// <summary>
-    /// Asks as a cmdlet of high impact does, unless ShouldProcess has asked already or nobody can answer; false when the answer is no.
+    /// Prompts as with ConfirmImpact.High, unless ShouldProcess has prompted or the session is unattended. False if the answer is no.
     /// </summary>
     public static bool AskIfAttended(PSCmdlet cmdlet, string question)
     {
-        // A background job would block until somebody receives it, and its host cannot be told from that of a remote session.
+        // A background job would block until Receive-Job, and its host is indistinguishable from that of a remote session.
         if (Given(cmdlet, "Confirm") is not null || PreferenceOf(cmdlet) != ConfirmImpact.High || cmdlet.Host.Name == "ServerRemoteHost"
             || CannotPrompt(cmdlet, isSevere: true))
         {
@@ -40,7 +39,7 @@ internal static class Question
         catch (Exception e)
             when (e is System.Management.Automation.Host.HostException or PSInvalidOperationException or NotImplementedException)
         {
-            // That is how -NonInteractive and hosts without a user say so.
+            // Thrown under -NonInteractive and by hosts without a user.
             return true;
         }
     }
@@ -58,7 +57,7 @@ internal static class Question
         return Given(cmdlet, "Confirm") ?? (PreferenceOf(cmdlet) is var preference and not ConfirmImpact.None && impact >= preference);
     }
 
-    /// <summary>The console is PowerShell's: it is asked, and a constrained session that does not tell asks its question as ever.</summary>
+    /// <summary>Asks PowerShell, which owns the console. A constrained session that refuses the query prompts as usual.</summary>
     private static bool IsInputRedirected(PSCmdlet cmdlet)
     {
         try

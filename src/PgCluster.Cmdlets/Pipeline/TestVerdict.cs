@@ -78,7 +78,7 @@ internal sealed class TestVerdict(AsyncPgCmdlet cmdlet, ITestCmdlet options)
         }
     }
 
-    /// <summary>What could not be tested has not passed. Call it on the pipeline thread.</summary>
+    /// <summary>Counts an error as a failed test. Call it on the pipeline thread.</summary>
     public void NoteError(ErrorRecord error) => _errors.Add(Result("Error", passed: false, error.Exception.Message));
 
     /// <summary>Call it on the pipeline thread, after the last record.</summary>

@@ -1,6 +1,6 @@
 namespace PgCluster.Cmdlets;
 
-/// <summary>Who runs the command, as histories, locks and leases name them.</summary>
+/// <summary>The caller's user@host, as recorded in the history, locks and leases.</summary>
 internal static class Caller
 {
     public static string Name => $"{Environment.UserName}@{Environment.MachineName}";

@@ -19,7 +19,7 @@ internal static class ClusterCatalog
         .. OperatingSystem.IsWindows() ? [] : (string[])["/etc/pgcluster"],
     ];
 
-    /// <summary>All of them. A cluster of the user's folder hides its namesake in the machine's.</summary>
+    /// <summary>Lists the clusters. One in the user's folder hides one of the same name in the machine's.</summary>
     public static List<KnownCluster> Read()
     {
         List<KnownCluster> known = [];
@@ -70,7 +70,7 @@ internal static class ClusterCatalog
         }
         catch (PgClusterException)
         {
-            // A broken file must not drop out of a round unnoticed: opening it says what is wrong.
+            // An invalid file stays listed, so that it is not skipped silently. Opening it reports the error.
             return Path.GetFileNameWithoutExtension(file);
         }
     }

@@ -46,21 +46,20 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// <summary>False if the command says nothing about its cluster.</summary>
     private protected bool IsClusterSpecified => _choice.IsSpecified;
 
-    /// <summary>The session the record at hand goes to; opened when it is asked for first.</summary>
+    /// <summary>The session of the current record, opened on first use.</summary>
     private protected PgClusterSession Session => _session ??= Resolve(_choice);
 
-    /// <summary>The cluster the record at hand goes to.</summary>
+    /// <summary>The cluster of the current record.</summary>
     private protected ClusterConnection Client => Session.Use();
 
     /// <summary>
-    /// <paramref name="names"/>, or none when the record at hand is a cluster or a playground: its property Name is then that of the
-    /// cluster, which would be taken for the name of something in it. A node that is piped in with its cluster's file is a node all the
-    /// same.
+    /// Returns <paramref name="names"/>, or null if the current record is a cluster or a playground, whose Name would be mistaken for that
+    /// of one of its parts. A piped node with its cluster's file still counts as a node.
     /// </summary>
     private protected string[]? NamesBelow(string[]? names) =>
         _recordIsCluster && names is [var name] && name == Session.Cluster ? null : names;
 
-    /// <summary>True when an error of one record that is piped in says nothing of those behind it: they are done all the same.</summary>
+    /// <summary>True if the remaining piped records are processed after one fails.</summary>
     private protected virtual bool ContinuesAfterError => false;
 
     /// <summary>True if a cluster as input selects all its nodes, although the names are mandatory.</summary>
@@ -74,8 +73,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     private protected CmdletInput Input { get; private set; } = null!;
 
     /// <summary>Does the work for one record.</summary>
-    /// <param name="pipeline">Where to write to and ask.</param>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or nobody takes its output any more.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
     protected abstract Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken);
 
     /// <inheritdoc/>
@@ -147,8 +145,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     }
 
     /// <summary>
-    /// The nodes that <paramref name="names"/> match, as the cluster spells them; an exact name that matches none is thrown before any node
-    /// is touched.
+    /// The nodes that <paramref name="names"/> match, as the cluster spells them. An unknown exact name throws before any node is changed.
     /// </summary>
     private protected async Task<List<string>> NodesNamedAsync(string[]? names, CancellationToken cancellationToken)
     {
@@ -157,8 +154,8 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     }
 
     /// <summary>
-    /// Does something for each node that <paramref name="names"/> match. One exact name is not looked up: the operation knows better what
-    /// is wrong with it.
+    /// Runs an action for each node that <paramref name="names"/> match. A single exact name is not looked up, because the operation gives
+    /// a more specific error.
     /// </summary>
     private protected async Task EachNodeAsync(string[] names, Func<string, Task> action, CancellationToken cancellationToken)
     {

@@ -4,8 +4,8 @@ using System.Management.Automation;
 namespace PgCluster.Cmdlets;
 
 /// <summary>
-/// Lets a parameter take a duration as people type it: 30, '30', 30s, 5m, 1m30s, 00:05:00 or a TimeSpan. Without it PowerShell makes five
-/// days of '5' and half a microsecond of 5.
+/// Accepts a duration as 30, '30', 30s, 5m, 1m30s, 00:05:00 or a TimeSpan. PowerShell would convert '5' to five days, and 5 to half a
+/// microsecond.
 /// </summary>
 [AttributeUsage(AttributeTargets.Property)]
 public sealed class DurationAttribute : ArgumentTransformationAttribute
@@ -17,8 +17,8 @@ public sealed class DurationAttribute : ArgumentTransformationAttribute
     public override object? Transform(EngineIntrinsics engineIntrinsics, object? inputData) =>
         Read(inputData) is not { } time ? inputData : InSeconds ? time.TotalSeconds : time;
 
-    /// <summary>The duration that is meant; null for nothing, and for what is neither text, number nor time.</summary>
-    /// <exception cref="ArgumentTransformationMetadataException">It is a text or a number, and no duration.</exception>
+    /// <summary>Converts a value to a duration. Returns null unless it is a string, a number or a time.</summary>
+    /// <exception cref="ArgumentTransformationMetadataException">The string or number is not a valid duration.</exception>
     internal static TimeSpan? Read(object? value)
     {
         var plain = value is PSObject wrapped ? wrapped.BaseObject : value;

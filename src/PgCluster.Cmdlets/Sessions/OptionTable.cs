@@ -4,10 +4,10 @@ using System.Management.Automation;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Options as a hashtable gives them: path = value.</summary>
+/// <summary>Reads options from a hashtable of path = value.</summary>
 internal static class OptionTable
 {
-    /// <summary>As the client takes them: text, independent of the culture; arrays joined by commas.</summary>
+    /// <summary>Converts the values to culture-independent text, and joins arrays with commas.</summary>
     public static Dictionary<string, string> Read(IDictionary? options)
     {
         var read = new Dictionary<string, string>(StringComparer.Ordinal);

@@ -80,7 +80,7 @@ public sealed class PgClusterSession
     /// <inheritdoc/>
     public override string ToString() => Cluster;
 
-    /// <summary>Opens a cluster; what it logs goes to the streams of the cmdlet that is at work.</summary>
+    /// <summary>Opens a cluster. Its log goes to the streams of the calling cmdlet.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
     internal static PgClusterSession Open(string? configFile, IReadOnlyDictionary<string, string>? overrides = null) =>
         new(ClusterConnection.Open(configFile, overrides, log: Log), TimeProvider.System.GetUtcNow()) { _overrides = overrides };

@@ -3,7 +3,9 @@ using System.Runtime.CompilerServices;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>What a runspace has open. Runspaces do not see each other's: parallel ones would fight over the default.</summary>
+/// <summary>
+/// The open sessions of one runspace. They are not shared, because parallel runspaces would overwrite each other's default.
+/// </summary>
 internal sealed class RunspaceSessions
 {
     private static readonly ConditionalWeakTable<Runspace, RunspaceSessions> Table = [];
@@ -13,7 +15,7 @@ internal sealed class RunspaceSessions
     private readonly HashSet<string> _playgrounds = new(StringComparer.Ordinal);
     private PgClusterSession? _default;
 
-    /// <summary>Those of the runspace this thread runs. To be called on a pipeline thread.</summary>
+    /// <summary>The sessions of this thread's runspace. Call it on a pipeline thread.</summary>
     public static RunspaceSessions Current =>
         Runspace.DefaultRunspace is { } runspace ? Table.GetValue(runspace, static _ => new RunspaceSessions()) : new RunspaceSessions();
 
@@ -65,7 +67,9 @@ internal sealed class RunspaceSessions
         }
     }
 
-    /// <summary>Forgets a session; when it was the default there is none then, rather than another cluster by surprise.</summary>
+    /// <summary>
+    /// Removes a session. If it was the default, no other session replaces it, so that the cluster never changes unexpectedly.
+    /// </summary>
     public void Remove(PgClusterSession session)
     {
         lock (_gate)
@@ -132,7 +136,6 @@ internal sealed class RunspaceSessions
         }
     }
 
-    /// <summary>Forgets a playground's name.</summary>
     public void ForgetPlayground(string name)
     {
         lock (_gate)

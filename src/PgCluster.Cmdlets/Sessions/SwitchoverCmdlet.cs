@@ -5,7 +5,7 @@ using PgCluster.Client;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Base of the cmdlets that work on the two databases of a switchover.</summary>
+/// <summary>Base of the cmdlets that work on the two databases of a database move.</summary>
 public abstract class SwitchoverCmdlet : AsyncPgCmdlet
 {
     private SwitchoverClient? _switchover;
@@ -35,12 +35,11 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
     [ArgumentCompleter(typeof(LimitCompleter))]
     public Hashtable? Limit { get; set; }
 
-    /// <summary>The switchover of the record at hand.</summary>
+    /// <summary>The database move of the current record.</summary>
     private protected SwitchoverClient Switchover => _switchover ??= SwitchoverClient.Open(SourceUri, TargetUri, Limits());
 
     /// <summary>Does the work for one record.</summary>
-    /// <param name="pipeline">Where to write to and ask.</param>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or nobody takes its output any more.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
     protected abstract Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken);
 
     /// <inheritdoc/>
@@ -75,7 +74,7 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
         return noted;
     }
 
-    /// <summary>Gives the connection to somebody who closes it.</summary>
+    /// <summary>Transfers the connection to the caller, which must close it.</summary>
     private protected SwitchoverClient Detach()
     {
         var open = Switchover;

@@ -3,8 +3,8 @@ using System.Management.Automation.Host;
 namespace PgCluster;
 
 /// <summary>
-/// A switchover that runs in the background of this process. It ends with the process: until the flip the source stays in charge, and the
-/// next run goes on with what was copied.
+/// A database move that runs in the background, and stops when this process exits. The source stays active until the cutover, and the next
+/// run continues with the copied data.
 /// </summary>
 public sealed class SwitchoverOperation : IOperationObserver, IProgress<SwitchoverProgress>, IDisposable
 {
@@ -44,13 +44,13 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
     /// <summary>The plan's id, which the report carries too.</summary>
     public string Id => Plan.Id;
 
-    /// <summary>What it does.</summary>
+    /// <summary>The plan of the move.</summary>
     public OperationPlan Plan { get; }
 
-    /// <summary>True when it is over.</summary>
+    /// <summary>True when the move has finished.</summary>
     public bool IsCompleted => _run.IsCompleted;
 
-    /// <summary>The step at hand; empty before the first.</summary>
+    /// <summary>The current step; empty before the first.</summary>
     public string Step => _step?.Name ?? "";
 
     /// <summary>How far the copy is; null before it has begun.</summary>
@@ -62,13 +62,13 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
     /// <summary>Why it could not begin; null when it could.</summary>
     public string? Error => _run.IsFaulted ? _run.Exception!.InnerException!.Message : null;
 
-    /// <summary>Waits for the end.</summary>
-    /// <param name="timeoutSeconds">How long at most; negative for as long as it takes.</param>
-    /// <returns>True when it is over.</returns>
+    /// <summary>Waits for the move to finish.</summary>
+    /// <param name="timeoutSeconds">Negative for no limit.</param>
+    /// <returns>True if the move has finished.</returns>
     public bool Wait(double timeoutSeconds = -1) => ((IAsyncResult)_run).AsyncWaitHandle.WaitOne(
         timeoutSeconds < 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(timeoutSeconds));
 
-    /// <summary>Asks it to stop; not heard once the flip has begun.</summary>
+    /// <summary>Requests cancellation, which is ignored once the cutover has begun.</summary>
     public void Cancel() => _ = _stop.CancelAsync();
 
     /// <inheritdoc/>
@@ -82,7 +82,7 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
     /// <inheritdoc/>
     void IProgress<SwitchoverProgress>.Report(SwitchoverProgress value) => _progress = value;
 
-    /// <summary>Asks it to stop when it runs still.</summary>
+    /// <summary>Requests cancellation if the move is still running.</summary>
     public void Dispose()
     {
         Cancel();

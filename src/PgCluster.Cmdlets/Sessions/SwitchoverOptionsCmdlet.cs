@@ -2,7 +2,7 @@ using System.Management.Automation;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Base of the cmdlets that say what a switchover moves, and how.</summary>
+/// <summary>Base of the cmdlets that take the options of a database move.</summary>
 public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
 {
     private static readonly string[] OptionNames =
@@ -100,7 +100,7 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     [ValidateNotNullOrEmpty]
     public string? TargetUriForSource { get; set; }
 
-    /// <summary>True when one of the options stands on the command line.</summary>
+    /// <summary>True when one of the options is given on the command line.</summary>
     private protected bool OptionsAreGiven => OptionNames.Any(MyInvocation.BoundParameters.ContainsKey);
 
     /// <summary>The options as given.</summary>

@@ -24,7 +24,7 @@ internal static class NamePattern
         return (found, [.. missing.Distinct(StringComparer.OrdinalIgnoreCase)]);
     }
 
-    /// <summary>The same where a name that matches nothing ends the command; <paramref name="what"/> says what the items are.</summary>
+    /// <summary>Like Select, but throws for a name that matches nothing. <paramref name="what"/> is the kind of item.</summary>
     public static List<T> Require<T>(IReadOnlyList<T> items, string[]? names, Func<T, string> nameOf, string what, Reason reason)
     {
         var (found, missing) = Select(items, names, nameOf);

@@ -3,7 +3,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster activity</c>.</summary>
 internal static class ActivityCommand
 {
     public static Command Create() => new Command("activity", "Lists and stops the sessions on the servers.") { CreateStop() }

@@ -7,19 +7,14 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>
-/// What the commands that run until they are told to end have in common: they need Linux, and another process can be started to see whether
-/// it could follow them.
-/// </summary>
+/// <summary>Creates the commands that run as daemons. They require Linux, and can be started only to test an in-place upgrade.</summary>
 internal static partial class DaemonCommand
 {
-    // Hidden: a daemon gives it to the one it starts.
+    // Hidden, because only a daemon passes it, to its successor.
     private static readonly Option<bool> Rehearses = new(
         SuccessorLauncher.RehearsalOption) { Description = "Test the handoff from the running daemon, then exit.", Hidden = true };
 
-    /// <summary>Makes one of them.</summary>
-    /// <param name="command">Its name, help and options.</param>
-    /// <param name="run">Runs it; told whether it only rehearses.</param>
+    /// <param name="run">Runs the daemon. Its Boolean argument is true if the process only tests the handoff.</param>
     public static Command Create(Command command, Func<ParseResult, LoadedConfig, bool, CancellationToken, Task<int>> run)
     {
         command.Options.Add(Rehearses);

@@ -4,7 +4,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster watch</c>.</summary>
 internal static class WatchCommand
 {
     public static Command Create()
@@ -24,7 +23,7 @@ internal static class WatchCommand
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
-                // Stopping it is how it ends.
+                // Cancellation is the normal end of a watch.
             }
 
             return ExitCodes.Done;

@@ -3,7 +3,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster failover</c>.</summary>
 internal static class FailoverCommand
 {
     public static Command Create()

@@ -3,7 +3,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster check</c>.</summary>
 internal static class CheckCommand
 {
     public static Command Create()

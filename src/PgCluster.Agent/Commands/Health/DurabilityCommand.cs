@@ -3,7 +3,6 @@ using System.Globalization;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster durability</c>.</summary>
 internal static class DurabilityCommand
 {
     public static Command Create()

@@ -3,7 +3,6 @@ using System.Globalization;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster health</c>.</summary>
 internal static class HealthCommand
 {
     public static Command Create()

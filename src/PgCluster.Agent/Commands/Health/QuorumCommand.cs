@@ -3,7 +3,6 @@ using System.Globalization;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster quorum</c>.</summary>
 internal static class QuorumCommand
 {
     public static Command Create()

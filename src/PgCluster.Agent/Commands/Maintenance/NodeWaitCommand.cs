@@ -36,7 +36,7 @@ internal static class NodeWaitCommand
         return command;
     }
 
-    /// <summary>Says on standard error what is missing, once until it is something else.</summary>
+    /// <summary>Prints the unmet conditions to standard error whenever they change.</summary>
     private sealed class Changes
     {
         private string _said = "";

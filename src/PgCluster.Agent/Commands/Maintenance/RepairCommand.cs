@@ -4,7 +4,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster repair</c>.</summary>
 internal static class RepairCommand
 {
     public static Command Create()

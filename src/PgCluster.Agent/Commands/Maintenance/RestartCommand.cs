@@ -2,7 +2,6 @@ using System.CommandLine;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster restart</c>.</summary>
 internal static class RestartCommand
 {
     public static Command Create()

@@ -3,7 +3,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster initialize</c>.</summary>
 internal static class InitializeCommand
 {
     public static Command Create()

@@ -3,7 +3,6 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster release</c>.</summary>
 internal static class ReleaseCommand
 {
     public static Command Create()

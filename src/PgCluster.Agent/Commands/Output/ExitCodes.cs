@@ -1,12 +1,11 @@
 namespace PgCluster.Agent.Commands;
 
-/// <summary>Exit codes of the command line: what a scheduled task can tell apart without reading text.</summary>
+/// <summary>The exit codes, by which a script can distinguish outcomes without parsing text.</summary>
 internal static class ExitCodes
 {
-    /// <summary>Done.</summary>
     public const int Done = 0;
 
-    /// <summary>It failed, and the old state stays.</summary>
+    /// <summary>The command failed, and the previous state remains.</summary>
     public const int Failed = 1;
 
     /// <summary>Arguments or configuration cannot be used.</summary>

@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>Plans and reports of operations, as people read them.</summary>
+/// <summary>Prints the plans and reports of operations.</summary>
 internal static class OperationOutput
 {
-    /// <summary>Asks; true only for a yes.</summary>
+    /// <summary>Asks for confirmation, and returns true only for a yes.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: standard input is not a terminal.</exception>
     public static bool Confirmed(string question)
     {
@@ -87,7 +87,7 @@ internal static class OperationOutput
     private static string Milliseconds(double seconds) => string.Create(CultureInfo.InvariantCulture, $"{seconds * 1000:0.0} ms");
 }
 
-/// <summary>Says on standard error which step begins: with --json one line each, which a supervisor can follow.</summary>
+/// <summary>Prints the start of each step to standard error. With --json, each is one line that a program can parse.</summary>
 internal sealed class StepPrinter(bool json) : IOperationObserver, IProgress<SwitchoverProgress>, IProgress<string>
 {
     private const int SecondsBetweenLines = 10;

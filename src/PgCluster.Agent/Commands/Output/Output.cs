@@ -4,10 +4,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>How commands print: a table for people, JSON for machines; progress goes to standard error.</summary>
+/// <summary>Prints results as a table or as JSON. Progress goes to standard error.</summary>
 internal static class Output
 {
-    // Where nobody says how wide a line may be: files and pipes.
+    // The line width for files and pipes.
     private const int WideLine = 240;
 
     public static void Json<T>(T value, JsonTypeInfo<T> type) => Console.Out.WriteLine(JsonSerializer.Serialize(value, type));

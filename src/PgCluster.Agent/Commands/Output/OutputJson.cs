@@ -8,9 +8,7 @@ using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>
-/// The JSON that commands print, for each type that one prints. Programs read it: names and order of its properties stay.
-/// </summary>
+/// <summary>The types that commands print as JSON. Programs read it, so the names and order of properties must not change.</summary>
 [JsonSourceGenerationOptions(GenerationMode = JsonSourceGenerationMode.Metadata, UseStringEnumConverter = true)]
 [JsonSerializable(typeof(IReadOnlyList<ScheduledOperation>))]
 [JsonSerializable(typeof(IReadOnlyList<ClusterNode>), TypeInfoPropertyName = "Nodes")]
@@ -61,10 +59,10 @@ namespace PgCluster.Agent.Commands;
 [JsonSerializable(typeof(IReadOnlyList<DatabaseDifference>), TypeInfoPropertyName = "DatabaseDifferences")]
 internal sealed partial class OutputJson : JsonSerializerContext
 {
-    /// <summary>For a command's one answer.</summary>
+    /// <summary>For a single result.</summary>
     public static OutputJson Indented { get; } = new(With(indented: true));
 
-    /// <summary>For one answer of many, each on its line.</summary>
+    /// <summary>For a stream of results, one per line.</summary>
     public static OutputJson OneLine { get; } = new(With(indented: false));
 
     private static JsonSerializerOptions With(bool indented) => new()
@@ -75,8 +73,7 @@ internal sealed partial class OutputJson : JsonSerializerContext
     };
 }
 
-/// <summary>What a failover and a switchover print.</summary>
-/// <param name="Report">How it went.</param>
-/// <param name="WriteGap">What writers saw of it; left out when none was measured.</param>
+/// <summary>The JSON of a failover or a database move.</summary>
+/// <param name="WriteGap">Omitted if no write gap was measured.</param>
 internal sealed record MoveOutput(
     OperationReport Report, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] WriteGapReport? WriteGap);

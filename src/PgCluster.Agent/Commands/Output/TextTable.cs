@@ -2,20 +2,16 @@ using System.Text;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>
-/// Rows of text in columns, for people: each column is as wide as its longest text, but "Detail", which wraps where the line ends.
-/// </summary>
+/// <summary>A text table. Each column is as wide as its longest cell, except "Detail", which wraps at the end of the line.</summary>
 internal static class TextTable
 {
     private const string Gap = "  ";
 
-    // On a terminal that is narrower than this beside the other columns a wrapped text could not be read.
+    // Text that is wrapped to a narrower column is unreadable.
     private const int LeastDetail = 20;
 
-    /// <summary>Its lines, names of the columns first.</summary>
-    /// <param name="columns">The columns' names.</param>
-    /// <param name="rows">A text for each column.</param>
-    /// <param name="width">How many characters a line may have.</param>
+    /// <summary>The lines of the table, with the headings first.</summary>
+    /// <param name="width">The maximum number of characters in a line.</param>
     public static IEnumerable<string> Lines(IReadOnlyList<string> columns, IEnumerable<IReadOnlyList<string>> rows, int width)
     {
         IReadOnlyList<string>[] all = [columns, .. rows.Select(row => row.Select(VisibleText.Of).ToArray())];

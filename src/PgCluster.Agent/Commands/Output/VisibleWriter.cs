@@ -2,7 +2,7 @@ using System.Text;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>Stands before standard output and error, so that no command and no log can forget <see cref="VisibleText"/>.</summary>
+/// <summary>Wraps standard output and error, so that <see cref="VisibleText"/> applies to every command and log.</summary>
 internal sealed class VisibleWriter(TextWriter inner) : TextWriter
 {
     public override Encoding Encoding => inner.Encoding;

@@ -4,9 +4,7 @@ using PgCluster.Hosts;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary>
-/// The options every command takes: the configuration file, and one flag for each option of the configuration that stands alone.
-/// </summary>
+/// <summary>The options of every command: the configuration file, and one flag for each configuration option outside an array.</summary>
 internal static class ConfigurationOptions
 {
     public static Option<string?> ConfigFile { get; } = new("--config-file", "-c")

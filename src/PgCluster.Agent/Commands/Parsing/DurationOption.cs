@@ -5,7 +5,6 @@ namespace PgCluster.Agent.Commands;
 /// <summary>Options that are a duration, typed as at the cmdlets: 30 is 30 seconds, like 30s and 00:00:30.</summary>
 internal static class DurationOption
 {
-    /// <summary>An option that may be left out.</summary>
     public static Option<TimeSpan?> Create(string name, string description) => new(name)
     {
         Description = description,

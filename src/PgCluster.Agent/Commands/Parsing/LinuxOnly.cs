@@ -1,6 +1,6 @@
 namespace PgCluster.Agent.Commands;
 
-/// <summary>Refuses what needs Linux elsewhere, by name.</summary>
+/// <summary>Refuses a command that requires Linux on other systems.</summary>
 internal static class LinuxOnly
 {
     public static Task<int> RunAsync(string what, Func<Task<int>> run) => OperatingSystem.IsLinux()

@@ -13,7 +13,7 @@ internal static class PasswordArguments
     // arg_start is field 48 of /proc/PID/stat, and the first one after the program's name is field 3.
     private const int StartField = 48 - 3;
 
-    /// <summary>Overwrites such arguments with x, and warns: until now they could be read.</summary>
+    /// <summary>Overwrites such arguments with x, and warns that they were briefly visible.</summary>
     internal static void Hide()
     {
         if (!Array.Exists(Environment.GetCommandLineArgs(), HasPassword))

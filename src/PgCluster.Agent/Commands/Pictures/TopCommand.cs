@@ -3,7 +3,6 @@ using PgCluster.Client.Pictures;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster top</c>.</summary>
 internal static class TopCommand
 {
     public static Command Create()

@@ -102,7 +102,7 @@ internal static class PlaygroundCommand
             return ExitCodes.Done;
         });
 
-    /// <summary>What --set says; of an option that is given twice the last value.</summary>
+    /// <summary>Parses the values of --set. If an option is repeated, its last value applies.</summary>
     internal static Dictionary<string, string> ReadSettings(IEnumerable<string> settings)
     {
         var read = new Dictionary<string, string>(StringComparer.Ordinal);

@@ -39,7 +39,7 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        // A daemon has to be stoppable also when etcd fails in the middle of this look.
+        // An etcd failure during this query must not prevent stopping a daemon.
         var looking = Client.GetClusterAsync(cancellationToken);
         await ((Task)looking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var cluster = looking.IsCompletedSuccessfully ? await looking : null;

@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class UpdatePgDaemonCommand : DaemonCmdlet
 {
-    // Daemons come one by one through the pipeline, and their order is a question about all of them.
+    // Piped daemons are collected first, because their order depends on the whole set.
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
     /// <inheritdoc cref="TestPgDaemonUpgradeCommand.Name"/>

@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>What asking for a failover and asking whether it may run have in common.</summary>
+/// <summary>Base of the cmdlets that run or test a planned failover.</summary>
 public abstract class FailoverCmdlet : ClusterCmdlet
 {
     /// <summary>

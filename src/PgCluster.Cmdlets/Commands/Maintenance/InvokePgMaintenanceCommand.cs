@@ -19,7 +19,7 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     private const string WorkFirst = "ScriptBlockFirst";
     private const string NameHelp = "Names of nodes, or * for all";
 
-    // Nodes come one by one through the pipeline, and their order is a question about all of them.
+    // Piped nodes are collected first, because their order depends on the whole set.
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
     /// <summary>The nodes, as names or objects, or <c>*</c> for all nodes. At least one node must match.</summary>

@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 [OutputType(typeof(OperationReport), typeof(PlanStep), typeof(ScheduledOperation))]
 public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
 {
-    // Nodes come one by one through the pipeline, and their order is a question about all of them.
+    // Piped nodes are collected first, because their order depends on the whole set.
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
     /// <summary>The names of the nodes. The default is all nodes. The cmdlet determines the restart order, also for piped nodes.</summary>

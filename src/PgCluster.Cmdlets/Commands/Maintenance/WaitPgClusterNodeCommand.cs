@@ -11,7 +11,7 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
 {
     private const int ActivityId = 7303;
 
-    // Nodes come one by one through the pipeline, and are waited for together. Null: all there are.
+    // Piped nodes are collected, and waited for together. Null means all nodes.
     private readonly Dictionary<PgClusterSession, HashSet<string>?> _chosen = [];
 
     /// <inheritdoc cref="GetPgClusterNodeCommand.Name"/>

@@ -56,7 +56,7 @@ public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
             new() { Uri = uri, Writers = Writers, PauseBetweenCommits = PauseBetweenCommits }, cancellationToken);
         try
         {
-            // On the pipeline thread and in the caller's scope, as if the block stood there by itself.
+            // Runs on the pipeline thread and in the caller's scope, as if the block were written inline.
             var output = await pipeline.RunScriptAsync(session, cmdlet => cmdlet.InvokeCommand.InvokeScript(false, ScriptBlock, null));
             var report = await meter.StopAsync(cancellationToken);
             if (PassThru)

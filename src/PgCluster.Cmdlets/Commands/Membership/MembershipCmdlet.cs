@@ -3,7 +3,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>What the cmdlets that change a cluster's nodes have in common: a plan, the question, a run and its report.</summary>
+/// <summary>Base of the cmdlets that change a cluster's members.</summary>
 public abstract class MembershipCmdlet : ClusterCmdlet
 {
     /// <summary>The reason to record in the cluster history.</summary>

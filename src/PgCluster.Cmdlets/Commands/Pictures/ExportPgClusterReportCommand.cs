@@ -38,7 +38,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
     {
         _report = new ClusterReport();
 
-        // Here and not at the end: a failover that is piped in has not begun yet.
+        // Checked at the beginning, before a piped failover starts.
         _path = await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(Path));
         if (File.Exists(_path) && !Force)
         {
@@ -73,7 +73,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
                     _report.Add(check, ObjectOrigins.Of(check)?.Name);
                     break;
                 case not null when _skipped.Add(item.GetType()):
-                    // No error: it would cost the report of an operation that cannot be repeated.
+                    // An error would lose the report of an operation that cannot be repeated.
                     pipeline.Warning($"Input of type {item.GetType().Name} is not supported and is omitted from the report.");
                     break;
             }

@@ -48,7 +48,7 @@ public sealed class ShowPgClusterCommand : ClusterCmdlet
     private bool HasTerminal() => Host is { Name: "ConsoleHost", UI.SupportsVirtualTerminal: true }
         && InvokeCommand.InvokeScript("[Console]::IsOutputRedirected -or [Console]::IsInputRedirected") is [{ BaseObject: false }];
 
-    /// <summary>PowerShell tells a cmdlet of a pipe behind it, but of an assignment or a redirection only the line does.</summary>
+    /// <summary>PowerShell reports a downstream pipe, but an assignment or a redirection is found only by parsing the line.</summary>
     private bool IsCaptured() => MyInvocation.PipelinePosition < MyInvocation.PipelineLength
         || Parser.ParseInput(MyInvocation.Line, out _, out _)
             .Find(ast => ast is CommandAst && ast.Extent.StartColumnNumber == MyInvocation.OffsetInLine, searchNestedScriptBlocks: true)

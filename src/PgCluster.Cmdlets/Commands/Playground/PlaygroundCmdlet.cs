@@ -4,7 +4,7 @@ using PgCluster.Playground;
 
 namespace PgCluster.Commands;
 
-/// <summary>Base of the cmdlets that make, show and remove playgrounds.</summary>
+/// <summary>Base of the cmdlets that create, show and remove playgrounds.</summary>
 public abstract class PlaygroundCmdlet : AsyncPgCmdlet
 {
     /// <summary>Names of playgrounds seen in this runspace.</summary>
@@ -13,7 +13,6 @@ public abstract class PlaygroundCmdlet : AsyncPgCmdlet
     /// <inheritdoc/>
     protected override void PrepareProcess() => Seen = RunspaceSessions.Current;
 
-    /// <summary>Where playgrounds are.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>.</exception>
     private protected static PlaygroundManager OpenManager() => new();
 
@@ -34,7 +33,7 @@ public abstract class PlaygroundCmdlet : AsyncPgCmdlet
         {
             try
             {
-                // One whose files are damaged is in no list; asked for by name it says so.
+                // A playground with damaged files is not listed. Requesting it by name reports the damage.
                 found.Add(WildcardPattern.ContainsWildcardCharacters(name)
                     ? throw new PgClusterException(Reason.PlaygroundNotFound, $"no playground matches '{name}'")
                     : await manager.GetAsync(name, cancellationToken));

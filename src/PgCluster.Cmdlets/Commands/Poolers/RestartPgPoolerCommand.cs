@@ -9,7 +9,7 @@ namespace PgCluster.Commands;
 [OutputType(typeof(PoolerRestart))]
 public sealed class RestartPgPoolerCommand : PoolerCmdlet
 {
-    // Poolers come one by one through the pipeline: after one that failed those behind it are left as they are.
+    // After one piped pooler fails, the remaining ones are not restarted.
     private bool _failed;
 
     /// <inheritdoc cref="SuspendPgPoolerCommand.Name"/>

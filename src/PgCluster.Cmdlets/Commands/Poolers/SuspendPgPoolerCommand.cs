@@ -77,7 +77,7 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
 
     /// <inheritdoc/>
     protected override Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
-        // All at once: one after the other, the first would be resumed by its expiry while the last is still being paused.
+        // In parallel, because otherwise the first pause could expire before the last one takes effect.
         Task.WhenAll(_chosen.Select(c => SuspendAsync(c.Key, c.Value, pipeline, cancellationToken)));
 
     private async Task SuspendAsync(
