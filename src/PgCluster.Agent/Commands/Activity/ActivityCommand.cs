@@ -1,8 +1,8 @@
 using System.CommandLine;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster activity</c>.</summary>
 internal static class ActivityCommand
 {
     public static Command Create() => new Command("activity", "Lists and stops the sessions on the servers.") { CreateStop() }
@@ -50,7 +50,7 @@ internal static class ActivityCommand
                 parsed.GetRequiredValue(ids), parsed.GetValue(cancel), parsed.GetValue(force), parsed.GetValue(OperationCommand.Why)!,
                 Caller.Name);
             var operation = await cluster.PrepareAsync(request, cancellationToken);
-            return await new OperationCommand(parsed, operation) { Question = $"Stop {string.Join(", ", operation.Details)}?" }
+            return await new OperationCommand(parsed, operation) { Question = $"{ActivityClient.Change(operation.Plan)}?" }
                 .RunAsync(cancellationToken);
         });
         return command;

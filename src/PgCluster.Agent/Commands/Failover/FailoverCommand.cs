@@ -1,8 +1,8 @@
 using System.CommandLine;
+using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster failover</c>.</summary>
 internal static class FailoverCommand
 {
     public static Command Create()
@@ -53,7 +53,7 @@ internal static class FailoverCommand
             var operation = await cluster.PrepareAsync(request, cancellationToken);
             return await new OperationCommand(parsed, operation)
             {
-                Question = $"Move the primary of {cluster.Name} from {operation.Plan.From ?? "(no primary)"} to {operation.Plan.To}?",
+                Question = $"{FailoverText.Change(operation.Plan)}. Continue?",
                 Writers = parsed.GetValue(measure) is > 0 and var writers
                     ? () => new() { Uri = parsed.GetValue(uri) ?? cluster.ClientUri, Writers = writers }
                     : null,
