@@ -8,7 +8,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit;
 
-/// <summary>The plans of operations for given facts. There is neither a store nor an agent: deciding asks nobody.</summary>
+/// <summary>Builds the plans of operations from given facts, without etcd or agents.</summary>
 static class Plans
 {
     public static OperationPlan Of(ClusterView view, FailoverRequest request, FailoverConfig options) =>

@@ -20,7 +20,7 @@ public sealed class AccessCheckupTests
             expected, Warnings(_config with { Etcd = new EtcdConfig { Endpoints = [endpoint], User = user, CertFile = certificate } }));
 
     [Fact]
-    public void Ports_that_ask_nobody_who_they_are_are_named()
+    public void Ports_without_authentication_are_reported()
     {
         var pooler = new PoolerConfig { Name = "app", Host = "app1", Keeper = new("app2", 1), SocketDirectory = "", PasswordFile = "/p" };
         var config = _config with

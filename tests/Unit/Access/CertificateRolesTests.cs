@@ -41,15 +41,15 @@ public sealed class CertificateRolesTests
     [InlineData("127.0.0.1", CallerRole.Reader)]
     [InlineData("localhost", CallerRole.Reader)]
     [InlineData("", CallerRole.Reader)]
-    internal void A_role_goes_by_the_names_in_the_certificate(string name, CallerRole expected)
+    internal void The_names_in_a_certificate_determine_its_role(string name, CallerRole expected)
     {
         Assert.Equal(expected, CertificateRoles.Of(_config, ["somebody", name]));
         Assert.Equal(CallerRole.Member, CertificateRoles.Of(_config with { Tls = new TlsConfig { CaFile = "/ca" } }, [name]));
     }
 
-    /// <summary>A method that is new has to be placed here, by somebody who has thought of who may call it.</summary>
+    /// <summary>A new method must be listed here, so that its required role is a deliberate choice.</summary>
     [Fact]
-    public void Every_method_has_its_role()
+    public void Every_gRPC_method_requires_the_expected_role()
     {
         var expected = """
             Reader BackupAgent/SurveyBackups DaemonKeeper/ListDaemons Diagnostics/CheckPoolerLogins Diagnostics/GetCertificates NodeAgent/GetActivity NodeAgent/GetStatus NodeAgent/InspectServer NodeAgent/TryServing PoolerKeeper/GetLinkedClients PoolerKeeper/GetPooler
@@ -77,7 +77,7 @@ public sealed class CertificateRolesTests
     [InlineData("ANN", true)]
     [InlineData("backup.example.org", false)]
     [InlineData("haproxy.example.org", false)]
-    public void Data_loss_is_allowed_by_name_once_there_are_operators(string name, bool expected)
+    public void Only_nodes_and_listed_operators_may_allow_data_loss_once_operators_are_configured(string name, bool expected)
     {
         Assert.Equal(
             expected, CertificateRoles.MayLoseData(_config with { Tls = _config.Tls with { DataLossOperators = ["ann"] } }, [name]));
@@ -89,7 +89,7 @@ public sealed class CertificateRolesTests
     [InlineData("::ffff:10.0.1.77", true)]
     [InlineData("10.0.0.6", false)]
     [InlineData("::1", false)]
-    public void A_client_of_pgcm_has_only_its_address(string address, bool expected)
+    public void A_pgcm_client_is_admitted_by_its_address(string address, bool expected)
     {
         Assert.Equal(expected, PgcmAccess.Admits(new AgentConfig { PgcmClients = ["10.0.0.5", "10.0.1.0/24"] }, IPAddress.Parse(address)));
         Assert.True(PgcmAccess.Admits(new AgentConfig(), IPAddress.Parse(address)));

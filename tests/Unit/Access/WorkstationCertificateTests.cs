@@ -4,7 +4,7 @@ using PgCluster.Adapters.Certificates;
 
 namespace PgCluster.Tests.Unit.Access;
 
-/// <summary>What macOS and Windows require of certificates, as far as it can be checked on another platform.</summary>
+/// <summary>The certificate requirements of macOS and Windows that can be checked on another platform.</summary>
 public sealed class WorkstationCertificateTests : IDisposable
 {
     private readonly CertificateAuthority _authority = new(TimeProvider.System, "test");

@@ -24,7 +24,7 @@ public sealed class ExpiryRuleTests
     [InlineData("purpose of a later version", false, null, "Recovery")]
     [InlineData(null, false, JobKinds.BaseBackup, "Recovery")]
     [InlineData(null, false, JobKinds.Rewind, "Recovery")]
-    public void Any_node_that_may_need_the_repository_holds_expiry(string? recovery, bool? hasReplaced, string? job, string? hold)
+    public void Any_node_that_may_need_the_repository_suspends_expiry(string? recovery, bool? hasReplaced, string? job, string? hold)
     {
         var other = new RepositoryUser(
             "pg02", new() { Recovery = recovery, HasReplacedData = hasReplaced }, job is null ? null : new() { Id = "1", Kind = job });
@@ -33,7 +33,7 @@ public sealed class ExpiryRuleTests
     }
 
     [Fact]
-    public void A_silent_agent_and_an_unreadable_record_hold_expiry()
+    public void An_unresponsive_agent_or_an_unreadable_record_suspends_expiry()
     {
         Assert.Equal(ExpiryHoldKind.Unknown, ExpiryRule.FindHold(null, [Idle, new("pg02", null, null)])?.Kind);
         Assert.Equal(ExpiryHoldKind.Restore, ExpiryRule.FindHold(RestoreHold.FromJson("?"), [Idle])?.Kind);

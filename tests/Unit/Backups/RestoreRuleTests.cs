@@ -13,11 +13,12 @@ public sealed class RestoreRuleTests
     // A server with the old data stops, whatever its role.
     [InlineData("pg01", NodeRole.Primary, 3, true, NodeAction.StopReplaced)]
     [InlineData("pg02", NodeRole.Standby, 3, true, NodeAction.StopReplaced)]
-    // Only the restoring node continues before the restored server leads.
+    // Only the restoring node continues before the restored server is the leader.
     [InlineData("pg01", NodeRole.Primary, 3, false, NodeAction.ChangeFiles)]
     [InlineData("pg01", NodeRole.Primary, 5, false, NodeAction.LeadAgain)]
     [InlineData("pg02", NodeRole.Standby, 3, false, NodeAction.None)]
-    internal void Until_the_restored_server_leads(string node, NodeRole role, int timeline, bool runs, NodeAction expected) =>
+    internal void Replaced_servers_stop_and_only_the_restoring_node_proceeds_until_it_is_the_leader(
+        string node, NodeRole role, int timeline, bool runs, NodeAction expected) =>
         Assert.Equal(expected, Decide(Situation(node, role, timeline, runs)));
 
     [Fact]

@@ -31,7 +31,7 @@ public sealed class RestoreTargetTextTests
     }
 
     [Fact]
-    public void A_WAL_position_and_latest_are_no_times()
+    public void A_WAL_position_and_latest_are_not_parsed_as_times()
     {
         Assert.Equal(new RecoveryOrder("id", RecoveryPurposes.Restore) { Lsn = new Lsn(0x30000A0) }, Read("0/30000a0").Order);
         Assert.Equal(new RecoveryOrder("id", RecoveryPurposes.Restore), Read("Latest").Order);

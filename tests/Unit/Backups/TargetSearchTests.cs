@@ -16,7 +16,7 @@ public sealed class TargetSearchTests
     [InlineData("....c", 0.5, 4, true)]
     [InlineData("cc..", 9, 3, false)]
     [InlineData("cd..", 9, 1, false)]
-    public async Task A_time_ends_before_the_next_commit_and_before_what_it_cannot_roll_back(
+    public async Task A_time_target_stops_before_the_next_commit_or_an_earlier_database_drop(
         string wal, double hour, ulong segment, bool isReached)
     {
         var found = await SearchOf(wal).TimeAsync(Epoch.AddHours(hour));

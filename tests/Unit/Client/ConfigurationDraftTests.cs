@@ -11,7 +11,7 @@ public sealed class ConfigurationDraftTests
     [InlineData(1, null, null, SynchronousMode.Manual)]
     [InlineData(3, "synchronous.mode", "manual", SynchronousMode.Manual)]
     [InlineData(3, "cluster.manager", "pacemaker", SynchronousMode.Manual)]
-    public void A_new_configuration_has_quorum_commit_where_it_can(int nodes, string? option, string? value, SynchronousMode expected)
+    public void A_new_configuration_uses_quorum_commit_where_possible(int nodes, string? option, string? value, SynchronousMode expected)
     {
         var draft = new ConfigurationDraft
         {

@@ -40,7 +40,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_node_that_came_later_is_known_by_its_name_and_looked_at()
+    public async Task A_node_added_later_is_named_and_probed()
     {
         Assert.Equal((PrimaryChangeKind.Current, "pg01", 5L), Told(await NextAsync()));
         Members(7, new StoreEntry(
@@ -48,21 +48,21 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
         _events.Writer.TryWrite(new StoreEvent.Put(new StoreEntry(File.Etcd.PrimaryKey, "h:5004", 5, 8, 2)));
         Assert.Equal((PrimaryChangeKind.Changed, "pg04", 8L), Told(await NextAsync()));
 
-        // Only now does the news of the node come.
+        // The watch learns of the new member only at this point.
         _memberEvents.Writer.TryWrite(new StoreEvent.Gap(7));
         _servers["pg01"] = _servers["pg04"] = ServerAnswer.Writes;
         var split = await NextAsync();
         Assert.Equal((PrimaryChangeKind.SplitBrain, "pg04", 8L), Told(split));
         Assert.Equal(["pg01", "pg04"], split.Writers.Select(w => w.Name));
 
-        // Nobody looks at it any more.
+        // A removed node is not probed.
         Members(9);
         _memberEvents.Writer.TryWrite(new StoreEvent.Delete(StoreKeys.Members + "pg04", 9));
         Assert.Equal(PrimaryChangeKind.SplitBrainEnded, (await NextAsync()).Kind);
     }
 
     [Fact]
-    public async Task Without_etcd_the_servers_are_watched_all_the_same_and_the_primary_follows_when_it_is_back()
+    public async Task Servers_are_probed_during_an_etcd_outage_and_the_primary_is_reported_afterwards()
     {
         Away();
         _servers["pg01"] = _servers["pg02"] = ServerAnswer.Writes;
@@ -75,7 +75,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task After_a_gap_a_store_that_is_away_again_is_asked_until_it_answers()
+    public async Task After_a_watch_gap_etcd_is_retried_until_it_responds()
     {
         await NextAsync();
         Away();
@@ -91,7 +91,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_new_primary_is_told_without_a_question_to_etcd()
+    public async Task A_new_primary_is_reported_without_querying_etcd()
     {
         await NextAsync();
         _store.ClearReceivedCalls();
@@ -115,7 +115,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
         return _changes.Current;
     }
 
-    /// <summary>Lets time pass until something is so.</summary>
+    /// <summary>Advances the clock until the condition is true.</summary>
     private async Task RunUntilAsync(Func<bool> isSo)
     {
         using var budget = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);

@@ -29,7 +29,7 @@ public sealed partial class CommandTreeTests
     }
 
     [Fact]
-    public void A_planted_mistake_is_found()
+    public void A_command_that_violates_the_conventions_is_detected()
     {
         var command = new Command("Wipe", "wipes it") { new Option<string>("--why") { Description = "Why." } };
         command.SetAction(_ => 0);
@@ -118,7 +118,7 @@ public sealed partial class CommandTreeTests
     [InlineData("node suspend pg01 --reason disks")]
     [InlineData("nodes drain pg01 --why disks")]
     [InlineData("failover --why disks")]
-    public void Both_spellings_give_the_reason(string line) =>
+    public void The_options_why_and_reason_are_aliases(string line) =>
         Assert.Equal("disks", CommandTree.Root.Parse(line.Split(' ')).GetValue<string>("--reason"));
 
     [Theory]

@@ -21,9 +21,9 @@ public sealed class CompleterTests
     [InlineData("report ", "")]
     [InlineData("maintenance -- ssh --dry", "")]
     [InlineData("-c /nowhere/cluster.toml repair ", "")]
-    public void The_last_word_is_completed(string line, string expected) =>
+    public void The_final_argument_is_completed(string line, string expected) =>
         Assert.Equal(expected, string.Join(' ', Completer.Complete(line.Split(' '))));
 
     [Fact]
-    public void No_words_have_no_candidates() => Assert.Empty(Completer.Complete([]));
+    public void An_empty_command_line_has_no_completions() => Assert.Empty(Completer.Complete([]));
 }

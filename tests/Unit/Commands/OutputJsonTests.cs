@@ -7,9 +7,7 @@ using PgCluster.Agent.Commands;
 
 namespace PgCluster.Tests.Unit.Commands;
 
-/// <summary>
-/// What programs read of <c>--json</c> is what a plain serializer makes of the records: the generated one may not differ.
-/// </summary>
+/// <summary>The generated serializer of <c>--json</c> must produce the same output as a reflection-based one.</summary>
 public sealed class OutputJsonTests
 {
     static readonly JsonSerializerOptions _plain = new()
@@ -30,7 +28,7 @@ public sealed class OutputJsonTests
 
     [Theory]
     [MemberData(nameof(Printed))]
-    public void A_printed_type_has_the_shape_of_its_records(Type type)
+    public void The_generated_serializer_matches_the_plain_one_for_every_printed_type(Type type)
     {
         foreach (var value in new[] { Sample(type, isFull: true), Sample(type, isFull: false) })
         {
@@ -40,7 +38,7 @@ public sealed class OutputJsonTests
     }
 
     [Fact]
-    public void A_move_says_nothing_of_writers_that_nobody_measured()
+    public void The_output_omits_a_write_gap_that_was_not_measured()
     {
         var report = (OperationReport)Sample(typeof(OperationReport), isFull: true)!;
         var gap = (WriteGapReport)Sample(typeof(WriteGapReport), isFull: true)!;
@@ -53,7 +51,7 @@ public sealed class OutputJsonTests
             JsonSerializer.Serialize(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput));
     }
 
-    /// <summary>One with a value everywhere, or one with nothing wherever nothing can be.</summary>
+    /// <summary>An instance with every member set, or with every optional member empty.</summary>
     static object? Sample(Type type, bool isFull)
     {
         if (Nullable.GetUnderlyingType(type) is { } inner)

@@ -10,7 +10,7 @@ public sealed class TextTableTests
         TextTable.Lines(["Name", "Role"], [["a", "Primary"], ["long", "Standby"]], 80));
 
     [Fact]
-    public void A_detail_wraps_between_words_below_itself() => Assert.Equal(
+    public void A_detail_wraps_between_words_within_its_column() => Assert.Equal(
         ["Step  Detail", "stop  wait until every client", "      has gone", "run   at once"],
         TextTable.Lines(["Step", "Detail"], [["stop", "wait until every client has gone"], ["run", "at once"]], 30));
 

@@ -53,7 +53,7 @@ public sealed class ConfigBinderTests
     }
 
     [Fact]
-    public void A_pooler_beside_a_node_is_kept_by_its_agent_unless_it_says_otherwise()
+    public void The_controller_of_a_pooler_on_a_node_defaults_to_the_agent_of_that_node()
     {
         var config = ConfigTexts.Load(ConfigTexts.ThreeNodes + "[[poolers]]\nname = 'x'\nhost = 'h'\nnode = 'pg02'\nkeeper = 'k:1'").Config;
 
@@ -62,11 +62,11 @@ public sealed class ConfigBinderTests
     }
 
     [Fact]
-    public void An_empty_namespace_is_no_prefix_and_a_missing_one_is_the_clusters() =>
+    public void An_explicitly_empty_etcd_namespace_stays_empty() =>
         Assert.Equal("", ConfigTexts.Load("[cluster]\nname = 'demo'\n[etcd]\nnamespace = ''").Config.Etcd.Namespace);
 
     [Fact]
-    public void Flag_goes_before_environment_before_file_before_default()
+    public void Precedence_is_flag_then_environment_then_file_then_default()
     {
         const string File = "[cluster]\nname = 'demo'\n[proxy]\nget_timeout = '2s'\nretry_interval = '2s'\npooler_timeout = '2s'";
         var environment = new Dictionary<string, string>
@@ -86,7 +86,7 @@ public sealed class ConfigBinderTests
     }
 
     [Fact]
-    public void An_empty_variable_is_not_set() =>
+    public void An_empty_variable_counts_as_unset() =>
         Assert.Equal("demo", ConfigTexts.Load("[cluster]\nname = 'demo'", new() { ["PGCLUSTER_CLUSTER_NAME"] = "" }).Config.Name);
 
     [Fact]
@@ -161,7 +161,7 @@ public sealed class ConfigBinderTests
     [InlineData("a b")]
     [InlineData("é")]
     [InlineData("a123456789012345678901234567890123456789012345678901234567890123")]
-    public void A_name_is_fit_for_keys_and_application_name(string name) =>
+    public void A_name_unsuitable_for_etcd_keys_or_application_name_is_refused(string name) =>
         Assert.Contains(
             "expected a name of letters, digits", Assert.Single(ConfigTexts.Problems($"[cluster]\nname = '{name}'")),
             StringComparison.Ordinal);
@@ -187,7 +187,7 @@ public sealed class ConfigBinderTests
     }
 
     [Fact]
-    public void All_problems_of_all_sources_come_at_once_in_the_order_of_the_file() =>
+    public void The_problems_of_all_sources_are_reported_together_in_file_order() =>
         Assert.Equal(
             [
                 "c.toml:1:1: unknown key \"pause_timeout\"; did you mean failover.pause_timeout?",
@@ -211,7 +211,7 @@ public sealed class ConfigBinderTests
                 new() { ["proxy.get_timeout"] = "late" }));
 
     [Fact]
-    public void What_a_flag_goes_before_must_be_right_all_the_same() =>
+    public void A_value_overridden_by_a_flag_is_still_validated() =>
         Assert.StartsWith(
             "c.toml:2:14: ",
             Assert.Single(ConfigTexts.Problems("cluster.name = 'demo'\netcd.timeout='x'", flags: new() { ["etcd.timeout"] = "1s" })),
@@ -250,7 +250,7 @@ public sealed class ConfigBinderTests
         "c.toml:2:1: unknown key \"zzz\"; expected one of [cluster], [etcd], [tls], [postgres], [agent], [proxy], [leader], [rejoin], "
             + "[backup], [failover], [health], [synchronous], [roles], [pacemaker], [patroni], [[nodes]], [[poolers]], "
             + "[[witnesses]], [[notifications]]")]
-    public void Tables_have_the_right_form(string line, string message) =>
+    public void A_malformed_or_unknown_table_is_refused(string line, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{line}"));
 
     [Fact]
@@ -269,7 +269,7 @@ public sealed class ConfigBinderTests
     }
 
     [Fact]
-    public void Two_nodes_at_one_address_are_refused_instead_of_asked_once_for_both()
+    public void Two_nodes_with_the_same_address_are_refused()
     {
         Assert.Equal(
             [
@@ -288,7 +288,7 @@ public sealed class ConfigBinderTests
     }
 
     [Fact]
-    public void A_pooler_stands_beside_a_node_that_there_is() =>
+    public void A_pooler_must_refer_to_an_existing_node() =>
         Assert.Equal(
             [
                 "c.toml:29:8: poolers[2].node is \"pg03\"; expected the name of a node in [[nodes]], or no value for an application host; "
@@ -305,7 +305,7 @@ public sealed class ConfigBinderTests
         "availability", 2,
         "synchronous.standbys (2) exceeds the number of standbys without no_failover, no_sync or replicate_from (1), which")]
     [InlineData("protection", 2, "or replicate_from (1), which synchronous.mode (\"protection\")")]
-    public void Commits_wait_for_no_more_standbys_than_there_can_be(string mode, int standbys, string? problem)
+    public void The_synchronous_standby_count_cannot_exceed_the_eligible_standbys(string mode, int standbys, string? problem)
     {
         var text = ConfigTexts.ThreeNodes + $"[synchronous]\nmode = '{mode}'\nstandbys = {standbys}";
         if (problem is null)
@@ -329,7 +329,7 @@ public sealed class ConfigBinderTests
     [InlineData("availability", 4, 3, null)]
     [InlineData("performance", 1, 1, null)]
     [InlineData("manual", 1, 1, null)]
-    public void Commits_wait_for_fewer_standbys_than_there_are_voters(string mode, int voters, int standbys, string? problem)
+    public void The_synchronous_standby_count_must_be_less_than_the_Voter_count(string mode, int voters, int standbys, string? problem)
     {
         var text = $"cluster.name = 'demo'\n[roles]\nvoters = {voters}\n[synchronous]\nmode = '{mode}'\nstandbys = {standbys}";
         if (problem is null)
@@ -354,13 +354,13 @@ public sealed class ConfigBinderTests
     [InlineData("['']")]
     [InlineData("['/bin/roles', 1]")]
     [InlineData("[\"/bin/roles\", \"\\u0001\"]")]
-    public void A_hook_that_is_no_program_is_refused(string value) =>
+    public void A_malformed_hook_is_refused(string value) =>
         Assert.StartsWith(
             "c.toml:2:14: roles.hook", Assert.Single(ConfigTexts.Problems($"cluster.name = 'demo'\nroles.hook = {value}")),
             StringComparison.Ordinal);
 
     [Fact]
-    public void Pacemaker_and_the_agents_do_not_both_write_the_list() =>
+    public void Pacemaker_requires_the_manual_synchronous_mode() =>
         Assert.Equal(
             [
                 "c.toml:3:20: synchronous.mode (\"availability\") requires cluster.manager = \"native\"; use \"manual\", "
@@ -375,11 +375,11 @@ public sealed class ConfigBinderTests
         "c.toml:3:16: tls.ca_file and tls.key_file are set without tls.cert_file; set all of them or none")]
     [InlineData("etcd.cert_file = 'c'", "c.toml:2:18: etcd.cert_file is set without etcd.key_file; set both or none")]
     [InlineData("etcd.user = 'u'", "c.toml:2:13: etcd.user is set without etcd.password_file; set both or none")]
-    public void What_belongs_together_is_given_together(string lines, string message) =>
+    public void Dependent_options_must_be_set_together(string lines, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{lines}"));
 
     [Fact]
-    public void The_ca_of_etcd_may_stand_alone() =>
+    public void The_etcd_CA_file_may_be_set_without_a_client_certificate() =>
         Assert.Equal("ca", ConfigTexts.Load("cluster.name = 'demo'\netcd.ca_file = 'ca'").Config.Etcd.CaFile);
 
     [Theory]
@@ -395,7 +395,7 @@ public sealed class ConfigBinderTests
     [InlineData("PGCLUSTER_BENCH_ROUNDS")]
     [InlineData("PGCLUSTERFAILOVER_X")]
     [InlineData("FAILOVER_PAUSE_TIMEOUT")]
-    public void Variables_that_name_no_section_are_somebody_elses(string variable) =>
+    public void Variables_that_name_no_section_are_ignored(string variable) =>
         Assert.Equal("demo", ConfigTexts.Load("cluster.name = 'demo'", new() { [variable] = "nonsense" }).Config.Name);
 
     [Theory]
@@ -408,7 +408,7 @@ public sealed class ConfigBinderTests
     [Theory]
     [InlineData("http://root:hunter2@etcd:2379")]
     [InlineData("root:hunter2@etcd:2379")]
-    public void A_password_in_a_URL_is_refused_and_not_repeated(string url)
+    public void A_password_in_a_URL_is_refused_and_not_echoed(string url)
     {
         var problems = string.Join(
             '\n', ConfigTexts.Problems($"cluster.name = 'demo'\netcd.endpoints = ['{url}']", new() { ["PGCLUSTER_ETCD_ENDPOINTS"] = url }));
@@ -418,7 +418,7 @@ public sealed class ConfigBinderTests
     }
 
     [Fact]
-    public void A_password_under_an_unknown_key_is_not_repeated() =>
+    public void A_password_under_an_unknown_key_is_not_echoed() =>
         Assert.Equal(
             ["c.toml:2:6: unknown key \"password\" in [etcd]; expected one of endpoints, namespace, user, password_file, ca_file, "
                 + "cert_file, key_file, "
@@ -426,7 +426,7 @@ public sealed class ConfigBinderTests
             ConfigTexts.Problems("cluster.name = 'demo'\netcd.password = 'hunter2'"));
 
     [Fact]
-    public void The_error_says_which_file_it_is_about()
+    public void The_error_names_the_configuration_file()
     {
         Assert.Equal("c.toml", Assert.Throws<PgClusterException>(() => ConfigTexts.Load("x = 1")).Target);
         Assert.Null(Assert.Throws<PgClusterException>(() => ConfigTexts.Load(null)).Target);

@@ -4,7 +4,7 @@ namespace PgCluster.Tests.Unit.Configuration;
 
 public sealed class ConfigRendererTests
 {
-    /// <summary>Nothing as it is by default, and everything that is awkward to write.</summary>
+    /// <summary>Non-default values, including those that are difficult to render.</summary>
     static readonly ClusterConfig Unusual = new()
     {
         Name = "demo.1",
@@ -62,7 +62,7 @@ public sealed class ConfigRendererTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void What_is_rendered_reads_back_as_the_same_configuration(bool comments)
+    public void A_rendered_configuration_round_trips(bool comments)
     {
         Assert.Equal(Unusual, ConfigTexts.Load(ConfigRenderer.Render(Unusual, comments)).Config);
 
@@ -73,7 +73,7 @@ public sealed class ConfigRendererTests
     }
 
     [Fact]
-    public void The_comment_says_what_it_is_for_its_unit_its_default_and_where_the_value_came_from()
+    public void The_comment_of_an_option_has_its_help_unit_default_and_origin()
     {
         var loaded = ConfigTexts.Load(
             ConfigTexts.ThreeNodes,
@@ -104,14 +104,14 @@ public sealed class ConfigRendererTests
     }
 
     [Fact]
-    public void Without_comments_there_are_none_and_without_origins_they_name_none()
+    public void Comments_and_origins_are_rendered_only_on_request()
     {
         Assert.DoesNotContain('#', ConfigRenderer.Render(Unusual, comments: false));
         Assert.DoesNotContain("from default", ConfigRenderer.Render(Unusual, comments: true), StringComparison.Ordinal);
     }
 
     [Fact]
-    public void Every_option_is_rendered_and_those_that_the_first_release_would_refuse_as_comments()
+    public void Every_option_is_rendered_and_those_newer_than_the_first_release_are_commented_out()
     {
         const int OfFirstRelease = 100;
         var text = ConfigRenderer.Render(Unusual, comments: true);

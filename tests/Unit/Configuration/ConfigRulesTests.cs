@@ -2,10 +2,9 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Tests.Unit.Configuration;
 
-/// <summary>Two nodes share nothing that is made of what a configuration calls them.</summary>
 public sealed class ConfigRulesTests
 {
-    // name@host:port/data_directory of two nodes; what is refused, or nothing.
+    // Two nodes as name@host:port/data_directory, then the expected error, if any.
     [Theory]
     [InlineData("pg01@h1:5432/d", "pg02@h2:5432/d", "")]
     [InlineData("pg01@h1:5432/d", "PG01@h2:5432/d", "nodes[1].name (\"PG01\") is the same as nodes[0].name")]
@@ -19,7 +18,7 @@ public sealed class ConfigRulesTests
 
     // Containers of one host have the same directory inside.
     [InlineData("pg01@h1:5432/d", "pg02@h1:5433/d", "")]
-    public void Two_nodes_share_nothing(string one, string other, string refusal)
+    public void Two_nodes_with_conflicting_names_or_addresses_are_refused(string one, string other, string refusal)
     {
         var config = new ClusterConfig { Name = "c", Nodes = [Node(one, 1), Node(other, 2)] };
         var said = ConfigRules.Check(config).Select(v => v.Message).ToArray();
@@ -33,7 +32,7 @@ public sealed class ConfigRulesTests
             Assert.Contains(refusal, Assert.Single(said), StringComparison.Ordinal);
         }
 
-        // Without slots there is none to share.
+        // Slot names cannot conflict when slots are disabled.
         var without = ConfigRules.Check(config with { Rejoin = config.Rejoin with { Slots = false } });
         Assert.Equal(said.Count(s => !s.Contains("replication slot", StringComparison.Ordinal)), without.Count);
     }
@@ -43,7 +42,7 @@ public sealed class ConfigRulesTests
     [InlineData("pg02", "pg02")]
     [InlineData("pg09", "pg09")]
     [InlineData("", "")]
-    public void A_name_is_known_in_any_letter_case(string typed, string meant) =>
+    public void Node_names_are_case_insensitive(string typed, string meant) =>
         Assert.Equal(meant, ConfigTexts.Load(ConfigTexts.ThreeNodes).Config.NodeNamed(typed));
 
     private static NodeConfig Node(string text, int number)

@@ -3,7 +3,7 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Tests.Unit.Configuration;
 
-/// <summary>Configurations out of texts, without a file.</summary>
+/// <summary>Loads configurations from strings.</summary>
 static class ConfigTexts
 {
     public const string ThreeNodes = """

@@ -4,7 +4,7 @@ using PgCluster.Tests.Unit.Architecture;
 
 namespace PgCluster.Tests.Unit.Configuration;
 
-/// <summary>What the documentation shows of a configuration file can be used as it stands.</summary>
+/// <summary>The configuration examples in the documentation load unchanged.</summary>
 public sealed partial class DocumentedConfigurationTests
 {
     public static TheoryData<string, string> Blocks
@@ -26,7 +26,7 @@ public sealed partial class DocumentedConfigurationTests
 
     [Theory]
     [MemberData(nameof(Blocks))]
-    public void Every_block_is_read_by_itself_or_beside_a_clusters_nodes(string where, string toml)
+    public void Every_documented_block_loads_alone_or_with_sample_nodes(string where, string toml)
     {
         var isWhole = toml.Contains("[[nodes]]", StringComparison.Ordinal) || toml.Contains("[patroni]", StringComparison.Ordinal);
         var config = ConfigTexts.Load(isWhole ? toml : ConfigTexts.ThreeNodes + toml).Config;
@@ -35,7 +35,7 @@ public sealed partial class DocumentedConfigurationTests
     }
 
     [Fact]
-    public void The_operators_page_begins_with_a_whole_cluster()
+    public void The_first_block_of_the_configuration_guide_is_a_complete_cluster()
     {
         var config =
             ConfigTexts.Load(Block().Match(File.ReadAllText(SourceTree.PathOf("docs/how-to/configure.md"))).Groups["toml"].Value).Config;

@@ -22,7 +22,7 @@ public sealed class DurationTextTests
     [InlineData("-1m30s", -900_000_000)]
     [InlineData("0", 0)]
     [InlineData("0s", 0)]
-    public void Reads_what_Go_reads(string text, long ticks) => Assert.Equal(TimeSpan.FromTicks(ticks), DurationText.TryParse(text));
+    public void Go_durations_are_parsed(string text, long ticks) => Assert.Equal(TimeSpan.FromTicks(ticks), DurationText.TryParse(text));
 
     [Theory]
     [InlineData("")]
@@ -44,7 +44,7 @@ public sealed class DurationTextTests
     [InlineData("50ns")]
     [InlineData("99999999999h")]
     [InlineData("99999999999999999999999999999999s")]
-    public void Refuses_the_rest(string text) => Assert.Null(DurationText.TryParse(text));
+    public void An_invalid_duration_is_refused(string text) => Assert.Null(DurationText.TryParse(text));
 
     [Theory]
     [InlineData("30", 30)]
@@ -62,7 +62,7 @@ public sealed class DurationTextTests
     [InlineData("01:30", 5400)]
     [InlineData("1.00:00:30", 86_430)]
     [InlineData("-5", -5)]
-    public void Reads_what_people_type(string text, double seconds) =>
+    public void Durations_typed_by_users_are_parsed(string text, double seconds) =>
         Assert.Equal(TimeSpan.FromSeconds(seconds), DurationText.TryReadTyped(text));
 
     [Theory]
@@ -75,7 +75,7 @@ public sealed class DurationTextTests
     [InlineData("::")]
     [InlineData("5:")]
     [InlineData("1e99")]
-    public void Refuses_what_nobody_can_mean(string text) => Assert.Null(DurationText.TryReadTyped(text));
+    public void An_invalid_typed_duration_is_refused(string text) => Assert.Null(DurationText.TryReadTyped(text));
 
     [Theory]
     [InlineData("0s")]
@@ -94,7 +94,7 @@ public sealed class DurationTextTests
     public void Writes_the_shortest_text(string text) => Assert.Equal(text, DurationText.Format(DurationText.TryParse(text)!.Value));
 
     [Fact]
-    public void Every_duration_reads_back_as_it_was() =>
+    public void Every_duration_round_trips() =>
         Prop.ForAll<int, byte>((number, scale) =>
         {
             var duration = TimeSpan.FromTicks(number * (long)Math.Pow(10, scale % 9));

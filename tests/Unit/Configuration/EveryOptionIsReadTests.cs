@@ -3,12 +3,10 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Tests.Unit.Configuration;
 
-/// <summary>An option that is declared is read: from the file, and where it can be, from its variable and its flag.</summary>
+/// <summary>Every declared option is read from the file and, where it has them, from its variable and its flag.</summary>
 public sealed class EveryOptionIsReadTests
 {
-    /// <summary>
-    /// For each option a value that is not its default, as the file has it; what else the file needs with it comes behind.
-    /// </summary>
+    /// <summary>A non-default TOML value for each option, and any other lines that the value requires.</summary>
     static readonly Dictionary<string, (string Value, string Also)> Samples = new()
     {
         ["cluster.name"] = ("\"other\"", ""),
@@ -217,7 +215,7 @@ public sealed class EveryOptionIsReadTests
 
     [Theory]
     [MemberData(nameof(PathsOutsideArrays))]
-    public void Its_variable_does_the_same_and_goes_before_the_file(string path)
+    public void A_variable_sets_its_option_and_overrides_the_file(string path)
     {
         var option = Option(path);
         var expected = ConfigTexts.Load(File(option, withSample: true));
@@ -231,12 +229,12 @@ public sealed class EveryOptionIsReadTests
 
     [Theory]
     [MemberData(nameof(PathsOutsideArrays))]
-    public void Its_flag_does_the_same_and_goes_before_the_variable(string path)
+    public void A_flag_sets_its_option_and_overrides_the_variable(string path)
     {
         var option = Option(path);
         var expected = ConfigTexts.Load(File(option, withSample: true));
         var standard = ConfigTexts.Load(File(option, withSample: false)).Config;
-        // The variable says what the file without the sample says, so that only the flag can make the difference.
+        // The variable repeats the value of the file without the sample, so that only the flag can cause a difference.
         var lower = Leaves(standard)[PropertyPath(path)];
         var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients"
             or "backup.options" or "backup.recovery_settings"
@@ -265,7 +263,7 @@ public sealed class EveryOptionIsReadTests
     }
 
     [Fact]
-    public void Nothing_an_option_is_called_is_taken_twice_and_every_option_explains_itself()
+    public void Every_option_has_unique_names_and_help_text()
     {
         var outside = ConfigSchema.Options.Where(option => !option.IsInArray).ToList();
         Assert.Equal(ConfigSchema.Options.Count, ConfigSchema.Options.DistinctBy(option => option.Path).Count());
@@ -283,7 +281,7 @@ public sealed class EveryOptionIsReadTests
 
     static ConfigOption Option(string path) => ConfigSchema.Options.Single(option => option.Path == path);
 
-    /// <summary>A file with all that is required and all that goes with the option, with or without the option itself.</summary>
+    /// <summary>A file with the required keys and the option's dependencies, with or without the sample value.</summary>
     static string File(ConfigOption option, bool withSample)
     {
         var (value, also) = Samples[option.Path];

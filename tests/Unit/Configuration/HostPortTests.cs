@@ -38,7 +38,7 @@ public sealed class HostPortTests
     [InlineData("pg 01:80")]
     [InlineData("-pg:80")]
     [InlineData("pg..01:80")]
-    public void Refuses_the_rest(string text)
+    public void An_invalid_address_is_refused(string text)
     {
         Assert.Null(HostPort.TryParse(text));
     }
@@ -50,5 +50,6 @@ public sealed class HostPortTests
     [InlineData("pg01:5432", false)]
     [InlineData("1.2.3.4.5", false)]
     [InlineData("", false)]
-    public void Knows_a_host(string text, bool expected) => Assert.Equal(expected, HostPort.IsHost(text));
+    public void Only_host_names_and_IP_addresses_are_valid_hosts(string text, bool expected) =>
+        Assert.Equal(expected, HostPort.IsHost(text));
 }

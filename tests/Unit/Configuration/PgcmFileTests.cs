@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Unit.Configuration;
 /// <summary>Configuration files of pgsql-cluster-manager.</summary>
 public sealed class PgcmFileTests
 {
-    /// <summary>Every key of its own, none at its default.</summary>
+    /// <summary>Every pgcm key, with a non-default value.</summary>
     const string Whole = """
         etcd-namespace = "/shop/postgres"
         etcd-endpoints = ["http://etcd1:2379", "http://etcd2:2379"]
@@ -41,7 +41,7 @@ public sealed class PgcmFileTests
         """;
 
     [Fact]
-    public void Every_key_is_taken_over()
+    public void Every_pgcm_key_is_translated()
     {
         var config = ConfigTexts.Load(Whole).Config;
 
@@ -84,7 +84,7 @@ public sealed class PgcmFileTests
     }
 
     [Fact]
-    public void What_it_does_not_say_has_its_defaults()
+    public void Omitted_keys_have_the_pgcm_defaults()
     {
         var config = ConfigTexts.Load("etcd-timeout = '4s'").Config;
 
@@ -95,13 +95,13 @@ public sealed class PgcmFileTests
     }
 
     [Fact]
-    public void Each_value_is_from_where_it_was_written() =>
+    public void A_translated_value_keeps_its_source_position() =>
         Assert.Equal(
             new SourcePosition(2, 16),
             ConfigTexts.Load("etcd-namespace = '/postgres'\npause-expiry = '26s'").Origins["failover.pause_expiry"].Position);
 
     [Fact]
-    public void Tables_of_ours_go_before_it()
+    public void PgCluster_tables_override_pgcm_keys()
     {
         var config = ConfigTexts.Load(Whole + """
             [cluster]
@@ -131,12 +131,12 @@ public sealed class PgcmFileTests
     }
 
     [Fact]
-    public void Its_own_selector_of_the_primary_gives_way_to_ours() =>
+    public void The_default_pgcm_primary_selector_is_ignored() =>
         Assert.Equal("", ConfigTexts.Load("postgres-master-crm-xpath = \"//node/instance_attributes/nvpair[@value='LATEST']/../..\"")
             .Config.Pacemaker.PrimaryXpath);
 
     [Fact]
-    public void What_it_really_reads_is_in_force_and_a_log_level_of_an_older_sample_is_not_read()
+    public void Only_the_keys_that_pgcm_reads_take_effect()
     {
         var config = ConfigTexts.Load("""
             log-level = "debug"
@@ -150,7 +150,7 @@ public sealed class PgcmFileTests
     }
 
     [Fact]
-    public void What_it_means_can_be_written_in_our_words()
+    public void A_pgcm_file_can_be_rendered_in_the_PgCluster_format()
     {
         var config = ConfigTexts.Load(Whole).Config;
 
@@ -178,10 +178,10 @@ public sealed class PgcmFileTests
         "c.toml:1:17: failover.pause_timeout is \"500ms\"; expected a duration with a unit, such as \"500ms\", \"5s\" or \"1m30s\", "
             + "from 1s to 24h")]
     [InlineData("pgbouncer-port = 'many'", "c.toml:1:18: poolers[0].port is \"many\"; expected an integer from 1 to 65535")]
-    public void What_cannot_be_taken_over_is_named(string toml, string problem) => Assert.Contains(problem, ConfigTexts.Problems(toml));
+    public void An_untranslatable_key_is_reported(string toml, string problem) => Assert.Contains(problem, ConfigTexts.Problems(toml));
 
     [Fact]
-    public void A_node_that_is_named_by_its_address_needs_a_name()
+    public void A_node_given_only_by_IP_address_is_refused()
     {
         var problem = Assert.Single(ConfigTexts.Problems("failover-api-endpoints = ['10.0.0.1:8080', 'pg02:8080']"));
 
@@ -191,7 +191,7 @@ public sealed class PgcmFileTests
     }
 
     [Fact]
-    public void A_file_of_ours_is_none() =>
+    public void A_PgCluster_file_is_not_read_as_a_pgcm_file() =>
         Assert.Contains(
             "c.toml:1:1: unknown key \"pause_timeout\"; did you mean failover.pause_timeout?",
             ConfigTexts.Problems("pause_timeout = '5s'\n" + ConfigTexts.ThreeNodes));

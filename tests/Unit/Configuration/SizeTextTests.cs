@@ -25,7 +25,7 @@ public sealed class SizeTextTests
     [InlineData("16 M")]
     [InlineData("8388608TiB")]
     [InlineData("9223372036854775808")]
-    public void Refuses_the_rest(string text) => Assert.Null(SizeText.TryParse(text));
+    public void An_invalid_size_is_refused(string text) => Assert.Null(SizeText.TryParse(text));
 
     [Theory]
     [InlineData(0, "0B")]

@@ -7,9 +7,9 @@ public sealed class TimeoutRulesTests
     static readonly ClusterConfig Standard = new() { Name = "demo" };
 
     [Fact]
-    public void The_defaults_nest() => Assert.Empty(TimeoutRules.Check(Standard));
+    public void The_default_timeouts_are_consistent() => Assert.Empty(TimeoutRules.Check(Standard));
 
-    /// <summary>For each rule the last value that holds and the first that does not.</summary>
+    /// <summary>For each rule, the last valid value and the first invalid one.</summary>
     public static TheoryData<string, double, double, string[]> Edges => new()
     {
         { "postgres.connect_timeout", 1.999, 2, ["postgres.connect_timeout (2s) must be less than failover.health_check_timeout (2s)"] },
@@ -49,7 +49,7 @@ public sealed class TimeoutRulesTests
 
     [Theory]
     [MemberData(nameof(Edges))]
-    public void Each_budget_fits_into_the_next(string path, double good, double bad, string[] messages)
+    public void Each_timeout_must_fit_within_the_enclosing_one(string path, double good, double bad, string[] messages)
     {
         Assert.Empty(TimeoutRules.Check(With(path, good)));
 
@@ -63,7 +63,7 @@ public sealed class TimeoutRulesTests
     }
 
     [Fact]
-    public void A_binding_reports_a_budget_where_it_was_set()
+    public void A_timeout_conflict_is_reported_where_the_value_was_set()
     {
         Assert.Equal(
             [

@@ -13,7 +13,7 @@ public sealed class DaemonOrderTests
     [InlineData(DaemonState.Draining, false)]
     [InlineData(DaemonState.Failed, false)]
     [InlineData(DaemonState.Rehearsed, false)]
-    public void Only_one_at_work_is_told_anything(DaemonState state, bool allowed)
+    public void Only_a_running_daemon_accepts_orders(DaemonState state, bool allowed)
     {
         foreach (var kind in Enum.GetValues<DaemonOrderKind>())
         {
@@ -26,7 +26,7 @@ public sealed class DaemonOrderTests
     [InlineData(DaemonOrderKind.Rehearse, true)]
     [InlineData(DaemonOrderKind.Drain, true)]
     [InlineData(DaemonOrderKind.Stop, false)]
-    internal void One_without_a_directory_hears_nothing_but_a_stop(DaemonOrderKind kind, bool refused) =>
+    internal void A_daemon_without_a_handoff_directory_accepts_only_a_stop(DaemonOrderKind kind, bool refused) =>
         Assert.Equal(
             refused ? Reason.NotSupportedHere : null, DaemonOrderRule.Refusal(Daemon with { CanBeFollowed = false }, kind)?.Reason);
 
@@ -35,7 +35,7 @@ public sealed class DaemonOrderTests
     [InlineData(DaemonOrderKind.Rehearse, false)]
     [InlineData(DaemonOrderKind.Drain, true)]
     [InlineData(DaemonOrderKind.Stop, true)]
-    internal void One_that_systemd_would_start_again_is_stopped_there(DaemonOrderKind kind, bool refused)
+    internal void A_daemon_under_systemd_must_be_stopped_with_systemctl(DaemonOrderKind kind, bool refused)
     {
         var refusal = DaemonOrderRule.Refusal(Daemon with { Unit = "pgcluster-supervise.service" }, kind);
         Assert.Equal(refused ? Reason.NotSupportedHere : null, refusal?.Reason);
@@ -43,7 +43,7 @@ public sealed class DaemonOrderTests
     }
 
     [Fact]
-    public void Records_and_orders_are_read_as_they_were_written()
+    public void Records_and_orders_round_trip()
     {
         var daemon = Daemon with
         {

@@ -10,7 +10,7 @@ public sealed class DaemonUpgradePlanTests
     private static readonly string[] All = ["supervise-pg01", "supervise-pg03", "proxy-app", "supervise-pg02", "observe-far"];
 
     [Fact]
-    public void All_are_rehearsed_before_the_first_is_followed_and_the_primarys_agent_is_last()
+    public void All_dry_runs_precede_the_first_upgrade_and_the_agent_of_the_primary_is_last()
     {
         var plan = Assess(All.Select(n => Daemon(n)), new DaemonUpgradeRequest());
 
@@ -29,7 +29,7 @@ public sealed class DaemonUpgradePlanTests
     }
 
     [Fact]
-    public void Connections_may_go_on_for_as_long_as_was_asked()
+    public void The_requested_drain_timeout_extends_the_drain_step()
     {
         var asked = Assess([Daemon("proxy-app")], new DaemonUpgradeRequest { DrainTimeout = TimeSpan.FromSeconds(90) });
         var configured = Assess([Daemon("proxy-app")], new DaemonUpgradeRequest());
@@ -38,14 +38,14 @@ public sealed class DaemonUpgradePlanTests
     }
 
     [Fact]
-    public void Those_that_were_asked_for_and_no_others()
+    public void Only_the_requested_daemons_are_upgraded()
     {
         var plan = Assess(All.Select(n => Daemon(n)), new DaemonUpgradeRequest { Names = ["supervise-pg03", "proxy-app"] });
         Assert.Equal("proxy-app,supervise-pg03", plan.Node);
     }
 
     [Fact]
-    public void A_name_that_no_daemon_at_work_has_is_refused()
+    public void A_name_without_a_running_daemon_is_refused()
     {
         var plan = Assess(
             [Daemon("proxy-app"), Daemon("supervise-pg01") with { State = DaemonState.Failed }],
@@ -55,7 +55,7 @@ public sealed class DaemonUpgradePlanTests
     }
 
     [Fact]
-    public void One_that_nobody_can_follow_is_refused()
+    public void A_daemon_without_a_handoff_directory_is_refused()
     {
         var plan = Assess([Daemon("proxy-app"), Daemon("supervise-pg01") with { CanBeFollowed = false }], new DaemonUpgradeRequest());
         Assert.Equal(Reason.NotSupportedHere, plan.Refusal?.Reason);
@@ -67,21 +67,21 @@ public sealed class DaemonUpgradePlanTests
     [Theory]
     [InlineData(DaemonState.Starting)]
     [InlineData(DaemonState.Draining)]
-    public void One_that_is_being_followed_already_is_waited_for(DaemonState state)
+    public void A_daemon_that_is_already_being_upgraded_is_refused(DaemonState state)
     {
         var plan = Assess([Daemon("proxy-app"), Daemon("proxy-app") with { Pid = 7, State = state }], new DaemonUpgradeRequest());
         Assert.Equal(Reason.LockHeld, plan.Refusal?.Reason);
     }
 
     [Fact]
-    public void Two_of_a_name_are_refused()
+    public void Two_daemons_with_the_same_name_are_refused()
     {
         var plan = Assess([Daemon("proxy-app"), Daemon("proxy-app") with { Machine = "other" }], new DaemonUpgradeRequest());
         Assert.Contains(plan.Checks, c => c is { Name: "OneOfEach", Status: CheckStatus.Failed });
     }
 
     [Fact]
-    public void Who_does_not_answer_is_warned_of_and_nothing_to_follow_has_no_steps()
+    public void An_unreachable_agent_is_a_warning_and_a_plan_without_daemons_has_no_steps()
     {
         var census = new DaemonList([], [new PgClusterException(Reason.AgentUnreachable, "the agent of pg02 does not answer")]);
         var plan = Plans.Of(SampleView.Sound(), census, new DaemonUpgradeRequest(), new ClusterConfig { Name = "demo" });

@@ -18,7 +18,7 @@ public sealed class ClusterEventTranslatorTests
     private readonly ClusterEventTranslator _translator = new(Config);
 
     [Fact]
-    public void It_begins_with_how_everything_stands()
+    public void The_first_event_describes_the_current_state()
     {
         var first = _translator.Begin(
             Range(
@@ -32,7 +32,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void A_leader_that_gives_back_says_why_and_one_that_is_lost_does_not()
+    public void A_released_leadership_has_a_reason_and_a_lost_one_has_none()
     {
         _translator.Begin(Range(1), At(0));
         var taken = Assert.Single(Put(2, 10, StoreKeys.Leader, Leader("pg01", 1, "a")));
@@ -54,7 +54,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void A_leader_is_lost_as_soon_as_something_else_happens()
+    public void A_pending_leader_loss_is_reported_before_the_next_event()
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
         Assert.Empty(Delete(3, 1, StoreKeys.Leader));
@@ -68,7 +68,7 @@ public sealed class ClusterEventTranslatorTests
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
 
-        // The same node in a new term is its next agent.
+        // A new term on the same node means that its agent was replaced.
         Assert.Equal(ClusterEventKind.LeaderTaken, Assert.Single(Put(3, 1, StoreKeys.Leader, Leader("pg01", 1, "b"))).Kind);
         Assert.Equal(
             [(ClusterEventKind.LeaderLost, "pg01", 4L), (ClusterEventKind.LeaderTaken, "pg02", 4L)],
@@ -76,7 +76,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void What_an_older_term_left_behind_is_not_the_reason_of_this_one()
+    public void The_release_reason_of_an_older_term_is_ignored()
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
         Assert.Empty(Delete(3, 1, StoreKeys.Leader));
@@ -85,7 +85,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void A_planned_failover_from_beginning_to_end()
+    public void A_planned_failover_produces_its_sequence_of_events()
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a")), (Primary, "h:5001")), At(0));
         var began = Assert.Single(
@@ -110,7 +110,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void A_takeover_begins_decided_and_one_that_is_called_off_names_who_stays()
+    public void An_automatic_failover_begins_decided_and_a_canceled_failover_names_the_remaining_primary()
     {
         _translator.Begin(Range(1), At(0));
         Assert.Equal(
@@ -141,7 +141,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void Health_is_told_when_it_changes_and_not_the_first_time()
+    public void Health_is_reported_on_change_but_not_initially()
     {
         _translator.Begin(Range(5), At(0));
         Assert.Empty(_translator.Look(View(HealthState.Healthy, HealthState.Unknown), At(1)));
@@ -154,7 +154,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void After_a_gap_comes_what_differs()
+    public void The_differences_are_reported_after_a_watch_gap()
     {
         _translator.Begin(
             Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a")), (Primary, "h:5001"), (StoreKeys.Suspended, Suspension)), At(0));
@@ -177,7 +177,7 @@ public sealed class ClusterEventTranslatorTests
             ],
             events.Select(e => e.Kind));
 
-        // What the watch still had to deliver is known, and the suspension does not come back.
+        // Queued watch events that the snapshot covers are ignored, so the suspension is not reported again.
         Assert.Empty(Put(14, 7, StoreKeys.Suspended, Suspension));
         Assert.Empty(Put(17, 7, Primary, "h:5002"));
         Assert.Single(Put(26, 8, Primary, "h:5001"));
@@ -195,7 +195,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void A_leader_that_is_gone_after_a_gap_is_told_with_its_reason()
+    public void A_leadership_released_during_a_watch_gap_is_reported_with_its_reason()
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
         var back = Assert.Single(_translator.Resume(
@@ -204,7 +204,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void A_primary_that_is_removed_and_what_is_not_readable()
+    public void A_removed_primary_is_reported_and_unreadable_values_are_ignored()
     {
         _translator.Begin(Range(1, (Primary, "h:5001")), At(0));
         var removed = Assert.Single(Delete(2, 1, Primary));
@@ -219,7 +219,7 @@ public sealed class ClusterEventTranslatorTests
     private static string Primary => Config.Etcd.PrimaryKey;
 
     [Fact]
-    public void A_pause_is_told_when_it_begins_and_when_it_ends()
+    public void The_start_and_end_of_a_pause_are_reported()
     {
         _translator.Begin(Range(1, (StoreKeys.Poolers + "app", Pooler(null))), At(0));
         var paused = Assert.Single(Put(2, 1, StoreKeys.Poolers + "app", Pooler(Pause("a", 1))));
@@ -235,7 +235,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void A_pause_that_came_and_went_unseen_is_told_all_the_same()
+    public void A_pause_that_began_and_ended_between_two_reports_is_still_reported()
     {
         _translator.Begin(Range(1, (StoreKeys.Poolers + "app", Pooler(Pause("a", 1, 2)))), At(0));
         Assert.Equal(
@@ -249,7 +249,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void It_begins_with_who_waits_and_goes_on_from_there()
+    public void The_first_event_lists_paused_poolers_and_their_resume_is_reported_later()
     {
         Assert.Contains(
             "paused poolers: app", _translator.Begin(Range(1, (StoreKeys.Poolers + "app", Pooler(Pause("a", 1)))), At(0)).Evidence,
@@ -260,7 +260,7 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
-    public void A_node_that_came_later_has_its_name()
+    public void A_node_added_later_is_reported_by_name()
     {
         var member = new MemberRecord { Host = "h", Port = 5004, Agent = "h:6004", Http = "h:7004" }.ToJson();
         _translator.Begin(Range(1, (Primary, "h:5001")), At(0));

@@ -11,7 +11,7 @@ namespace PgCluster.Tests.Unit.Events;
 public sealed class ClusterWatchTests
 {
     [Fact]
-    public async Task After_a_gap_it_asks_a_store_that_is_away_again_and_tells_what_differs()
+    public async Task After_a_watch_gap_etcd_is_retried_and_the_differences_are_reported()
     {
         var (time, store, events) = (new FakeTimeProvider(), Substitute.For<IClusterStore>(), Channel.CreateUnbounded<StoreEvent>());
         var config = new ClusterConfig { Name = "c" };

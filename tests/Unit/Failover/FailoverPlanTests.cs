@@ -11,7 +11,7 @@ public sealed class FailoverPlanTests
     private static readonly FailoverConfig Options = new();
 
     [Fact]
-    public void A_sound_cluster_makes_a_plan_for_its_synchronous_standby()
+    public void The_plan_for_a_healthy_cluster_targets_the_synchronous_standby()
     {
         var plan = Assess(Sound());
 
@@ -46,7 +46,7 @@ public sealed class FailoverPlanTests
     [InlineData("", "pg03")]
     [InlineData("FIRST 1 (pg02, pg03)", "pg03")]
     [InlineData("ANY 1 (*)", "pg03")]
-    // Their leaving would make commits wait.
+    // Cascading these standbys would block commits.
     [InlineData("FIRST 2 (pg02, pg03)", "")]
     [InlineData("FIRST 1 (pg03)", "")]
     public void Standbys_cascade_ahead_only_while_no_commit_waits_for_them(string policy, string cascading)
@@ -57,7 +57,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void Steps_whose_effect_clients_feel_have_an_undo_up_to_the_point_of_no_return()
+    public void Steps_that_affect_clients_have_an_undo_before_the_point_of_no_return()
     {
         var steps = Assess(Sound()).Steps;
 
@@ -113,7 +113,8 @@ public sealed class FailoverPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    internal void A_check_that_says_no_names_what_it_saw(string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
+    internal void A_failed_check_refuses_the_plan_with_its_reason_and_evidence(
+        string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
     {
         var assessment = Assess(change(Sound()));
 
@@ -152,7 +153,7 @@ public sealed class FailoverPlanTests
     [Theory]
     [InlineData("pg09", Reason.NodeNotFound, "pg09")]
     [InlineData("pg01", Reason.TargetNotEligible, "is already the primary")]
-    public void A_target_that_cannot_be_is_refused(string target, Reason reason, string evidence)
+    public void An_unknown_or_ineligible_target_is_refused(string target, Reason reason, string evidence)
     {
         var refusal = Assess(Sound(), new FailoverRequest { Target = target }).Refusal;
 
@@ -181,7 +182,7 @@ public sealed class FailoverPlanTests
 
     [Theory]
     [MemberData(nameof(Ineligible))]
-    internal void A_node_that_may_not_take_over_says_why_and_another_does(Func<ClusterView, ClusterView> change, string why)
+    internal void An_ineligible_node_is_skipped_with_a_reason(Func<ClusterView, ClusterView> change, string why)
     {
         var plan = Assess(change(With(Sound(), "pg03", n => n with { SyncState = SyncState.Sync })));
 
@@ -190,7 +191,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void Weight_then_another_failure_domain_then_lag_then_name_order_equals()
+    public void Ties_are_broken_by_weight_then_failure_domain_then_lag_then_name()
     {
         var equal = With(Sound(), "pg03", n => n with { SyncState = SyncState.Sync });
         Assert.Equal("pg02", Assess(equal).To);
@@ -204,7 +205,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void A_primary_that_is_gone_asks_for_force()
+    public void A_failover_without_a_running_primary_requires_Force()
     {
         Assert.Equal(Reason.ForceRequired, Assess(PrimaryGone()).Refusal!.Reason);
         var forced = Assess(PrimaryGone(), new FailoverRequest { Force = true });
@@ -215,7 +216,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void The_most_advanced_standby_takes_over_by_force()
+    public void A_forced_failover_promotes_the_most_advanced_standby()
     {
         var view = Server(Server(PrimaryGone(), "pg02", s => s with { Lsn = new Lsn(100) }), "pg03", s => s with { Lsn = new Lsn(200) });
 
@@ -224,7 +225,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void Without_enough_standbys_to_vouch_data_loss_has_to_be_allowed()
+    public void AllowDataLoss_is_required_when_too_few_standbys_report_their_position()
     {
         // FIRST 1 of two: either may be the one that has the last commit, so both have to be asked.
         var view = Silent(PrimaryGone(), "pg03");
@@ -242,10 +243,9 @@ public sealed class FailoverPlanTests
     [InlineData(99, true, null)]
     // It may have the last commit.
     [InlineData(101, true, Reason.DataLossNotAllowed)]
-    // What it has received is not known.
+    // Its receive position is unknown.
     [InlineData(99, false, Reason.DataLossNotAllowed)]
-    public void A_standby_that_may_not_take_over_vouches_only_when_it_runs_and_has_no_more_than_the_target(
-        int received, bool runs, Reason? refusal)
+    public void An_ineligible_standby_counts_only_if_it_runs_and_is_not_ahead_of_the_target(int received, bool runs, Reason? refusal)
     {
         var view = Server(
             Server(PrimaryGone(), "pg02", s => s with { Lsn = new Lsn(100) }), "pg03", s => s with { Lsn = new Lsn((ulong)received) });
@@ -283,7 +283,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void A_target_named_by_force_has_to_have_what_the_others_have()
+    public void A_forced_failover_to_a_target_behind_another_standby_requires_AllowDataLoss()
     {
         var view = Server(Server(PrimaryGone(), "pg02", s => s with { Lsn = new Lsn(100) }), "pg03", s => s with { Lsn = new Lsn(200) });
 
@@ -295,7 +295,7 @@ public sealed class FailoverPlanTests
     [InlineData("127.0.0.1:5501", true)]
     [InlineData("127.0.0.1:5502", false)]
     [InlineData(null, false)]
-    public void A_pooler_that_names_no_database_yet_leads_where_its_proxy_has_led_it(string? applied, bool passes)
+    public void A_pooler_without_databases_is_judged_by_the_address_its_proxy_applied(string? applied, bool passes)
     {
         var view = Pooler(Sound(), "app", p => p with { PointsTo = null });
         view = view with
@@ -307,7 +307,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void An_old_primary_that_still_answers_is_never_outvoted()
+    public void A_forced_failover_is_refused_while_the_old_primary_responds()
     {
         var refusal = Assess(
             PrimaryGone() with { PublishedPrimaryAnswers = true }, new FailoverRequest { Force = true, AllowDataLoss = true }).Refusal;
@@ -326,7 +326,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void A_node_that_takes_no_part_may_be_missing_by_force()
+    public void Force_tolerates_an_unreachable_node_other_than_the_target()
     {
         Assert.Null(Assess(Silent(Sound(), "pg03"), new FailoverRequest { Force = true }).Refusal);
         Assert.NotNull(Assess(Silent(Sound(), "pg02"), new FailoverRequest { Target = "pg02", Force = true }).Refusal);
@@ -351,13 +351,13 @@ public sealed class FailoverPlanTests
             plan.Checks.Where(c => c.Name is "AgentAnswers" or "PoolerAnswers")
                 .Select(c => c.Status == CheckStatus.Warning ? c.Evidence : ""));
 
-        // A pooler that stands elsewhere may have clients.
+        // A pooler on another host may still have clients.
         Assert.Equal(Reason.PoolerUnreachable, Assess(Pooler(off, "app", p => p with { Node = null })).Refusal!.Reason);
         Assert.NotNull(Assess(off, new FailoverRequest { Target = "pg03" }).Refusal);
     }
 
     [Fact]
-    public void A_node_out_of_service_that_still_answers_follows_afterwards_and_nothing_waits_for_it()
+    public void A_reachable_node_out_of_service_is_repointed_but_not_cascaded()
     {
         var plan = Assess(With(Sound(), "pg03", n => n with { Suspended = "drained by agent of pg03: its agent was asked to stop" }));
 
@@ -368,7 +368,7 @@ public sealed class FailoverPlanTests
     [Theory]
     [InlineData("app.ini, line 3: a TAB", null)]
     [InlineData(null, "no answer to RELOAD")]
-    public void A_pooler_that_would_not_follow_is_named_before_anybody_is_paused(string? mistake, string? error)
+    public void A_pooler_that_cannot_be_repointed_prevents_an_unforced_failover(string? mistake, string? error)
     {
         var sound = Sound();
         var view = sound with
@@ -385,7 +385,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void A_pooler_that_cannot_be_paused_stops_a_failover_before_it_begins_and_is_left_out_by_force()
+    public void A_pooler_that_cannot_be_paused_prevents_a_failover_unless_Force_skips_its_pause()
     {
         var view = Pooler(Sound(), "app", p => p with { Obstacle = "a client replicates" });
 
@@ -397,7 +397,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void A_pooler_that_shuts_down_is_left_out_and_stops_nothing()
+    public void A_pooler_that_is_shutting_down_is_skipped_with_a_warning()
     {
         var assessment = Assess(
             Pooler(Sound(), "app", p => p with { State = PoolerState.Unreachable, ShutsDown = true, Evidence = "it shuts down" }));
@@ -411,7 +411,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void Under_the_callers_lock_its_own_pauses_are_left_to_it()
+    public void A_pooler_paused_by_the_caller_who_holds_the_lock_is_only_repointed()
     {
         var view = Pooler(Sound(), "pg01", p => p with { State = PoolerState.Paused }) with
         {
@@ -426,7 +426,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void A_cluster_that_its_clients_have_left_is_failed_over_and_its_poolers_are_left_alone()
+    public void A_failover_after_a_database_move_skips_the_redirected_poolers()
     {
         var view = Pooler(Sound(), "app", p => p with { PointsTo = "db.new:5432", State = PoolerState.Unreachable });
         var redirect = new Redirect(Guid.NewGuid(), RedirectState.Active, "db.new", 5432, "orders", "orders");
@@ -445,7 +445,7 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
-    public void A_redirect_that_is_only_announced_is_a_warning_and_the_poolers_are_still_the_clusters()
+    public void A_pending_redirect_is_a_warning_and_the_poolers_are_still_paused()
     {
         var view = Sound() with { Redirect = new Redirect(Guid.NewGuid(), RedirectState.Pending, "db.new", 5432, "orders", "orders") };
 

@@ -10,7 +10,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Failover;
 
-/// <summary>Runs of plans for a cluster of three with the poolers app and web, over ports that are scripted.</summary>
+/// <summary>Runs failovers over mocked ports, for three nodes and the poolers app and web.</summary>
 public sealed class FailoverRunTests : IDisposable
 {
     private readonly IClusterPeers _peers = Substitute.For<IClusterPeers>();
@@ -114,7 +114,7 @@ public sealed class FailoverRunTests : IDisposable
     }
 
     [Fact]
-    public async Task A_pooler_that_is_late_is_resumed_when_it_leads_to_the_new_primary_and_keeps_no_other_waiting()
+    public async Task A_slow_pooler_is_resumed_once_repointed_and_does_not_delay_the_others()
     {
         var events = new List<string>();
         var webServes = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -146,7 +146,7 @@ public sealed class FailoverRunTests : IDisposable
     }
 
     [Fact]
-    public async Task A_pooler_that_never_leads_to_the_new_primary_is_named_with_its_cause_and_the_others_serve_long_before()
+    public async Task A_pooler_that_is_never_repointed_is_reported_with_the_cause_and_does_not_delay_the_others()
     {
         _config = _config with
         {
@@ -157,7 +157,7 @@ public sealed class FailoverRunTests : IDisposable
         _keepers["web"].ResumeAsync(default, Token).ReturnsForAnyArgs(_ => webServes.TrySetResult());
         _keepers["app"].ConfirmTargetAsync(default!, Token).ReturnsForAnyArgs(async c =>
         {
-            // The one that is late waits for the other, not the other way round.
+            // The slow pooler waits until the other one serves, which proves that it does not delay that one.
             await webServes.Task.WaitAsync(TimeSpan.FromSeconds(20), Token);
             Put(StoreKeys.Proxies + "app", new ProxyReport("app", 1, "10.0.0.1:5432", "app.ini, line 7", "1").ToJson());
             await Task.Delay(Timeout.Infinite, c.ArgAt<CancellationToken>(1));
@@ -174,7 +174,7 @@ public sealed class FailoverRunTests : IDisposable
     [Theory]
     [InlineData(true, "app: connection refused")]
     [InlineData(false, "app: the pooler points to pg02, but was not resumed in time")]
-    public async Task A_pooler_that_leads_to_the_new_primary_and_is_not_resumed_is_named_for_that(bool failsFirst, string expected)
+    public async Task A_repointed_pooler_that_fails_to_resume_is_reported(bool failsFirst, string expected)
     {
         _config = _config with
         {
@@ -217,7 +217,7 @@ public sealed class FailoverRunTests : IDisposable
     }
 
     [Fact]
-    public async Task A_promotion_that_was_given_up_leaves_the_old_primary()
+    public async Task An_abandoned_promotion_rolls_back_to_the_old_primary()
     {
         _agents["pg02"].Configure().PromoteAsync(default!, Token)
             .ReturnsForAnyArgs<Task<Promotion>>(_ => throw new PgClusterException(Reason.AgentUnreachable, "connection refused"));
@@ -228,7 +228,7 @@ public sealed class FailoverRunTests : IDisposable
     }
 
     [Fact]
-    public async Task A_pause_of_somebody_else_stays_and_the_rollback_is_clean()
+    public async Task A_rollback_succeeds_and_keeps_the_pause_of_another_caller()
     {
         var another = new PgClusterException(Reason.LockHeld, "paused for ann@db");
         _keepers["app"].PauseAsync(default!, default!, default, default, Token).ReturnsForAnyArgs<Task<PauseLease>>(_ => throw another);
@@ -246,9 +246,9 @@ public sealed class FailoverRunTests : IDisposable
     [InlineData(100, false, OperationOutcome.Succeeded)]
     [InlineData(101, false, OperationOutcome.RolledBack)]
     [InlineData(101, true, OperationOutcome.Succeeded)]
-    // It does not answer any more.
+    // The standby has stopped responding.
     [InlineData(0, false, OperationOutcome.RolledBack)]
-    public async Task A_forced_plan_is_stale_when_another_standby_may_have_got_more_since(
+    public async Task A_forced_plan_is_stale_if_another_standby_may_have_received_more_WAL(
         int received, bool allowDataLoss, OperationOutcome outcome)
     {
         _servers.Remove("pg01");
@@ -275,7 +275,7 @@ public sealed class FailoverRunTests : IDisposable
     [InlineData(PoolerState.Active, OperationOutcome.RolledBack)]
     [InlineData(PoolerState.Unreachable, OperationOutcome.Succeeded)]
     [InlineData(PoolerState.Paused, OperationOutcome.Succeeded)]
-    public async Task A_pooler_that_began_to_serve_after_the_plan_makes_it_stale(PoolerState state, OperationOutcome outcome)
+    public async Task A_plan_is_stale_when_another_pooler_has_begun_to_serve(PoolerState state, OperationOutcome outcome)
     {
         var report = await RunAsync(new FailoverRequest(), () => Register("new", state));
 
@@ -288,7 +288,7 @@ public sealed class FailoverRunTests : IDisposable
     [Theory]
     [InlineData("pg01", OperationOutcome.RolledBack)]
     [InlineData("pg03", OperationOutcome.Succeeded)]
-    public async Task A_pooler_that_began_to_serve_after_the_plan_keeps_the_primary_from_a_restart(string node, OperationOutcome outcome)
+    public async Task A_pooler_that_began_to_serve_after_the_plan_prevents_a_restart_of_the_primary(string node, OperationOutcome outcome)
     {
         Put(StoreKeys.Leader, new LeaderRecord("pg01", 1, "term").ToJson());
         var request = new RestartRequest { Nodes = [node] };
@@ -315,7 +315,7 @@ public sealed class FailoverRunTests : IDisposable
 
     private string Address(string node) => new PrimaryAddress(_config.Nodes.Single(n => n.Name == node).Host, 5432).ToString();
 
-    /// <summary>What the target's agent writes.</summary>
+    /// <summary>Writes the decision as the target's agent would.</summary>
     private void Decide(string node)
     {
         Put(

@@ -20,7 +20,7 @@ public sealed class SynchronousPolicyRecordTests
     [InlineData("*", 1, "*", 2)]
     [InlineData("ANY 2 (*)", 2, "*", 1)]
     [InlineData("FIRST 1 (pg01, PG02, pg02, pg03)", 1, "pg01,PG02,pg02,pg03", 2)]
-    public void Reads_what_PostgreSQL_writes(string text, int count, string names, int needed)
+    public void Synchronous_standby_names_is_parsed(string text, int count, string names, int needed)
     {
         var policy = SynchronousPolicyRecord.Parse("pg01", 1, text);
 
@@ -30,7 +30,7 @@ public sealed class SynchronousPolicyRecordTests
     }
 
     [Fact]
-    public void Any_set_that_is_large_enough_to_vouch_meets_every_set_that_acknowledged()
+    public void Every_election_quorum_overlaps_every_commit_quorum()
     {
         // R + W > N for every N up to 6, every W, and every choice of both sets.
         var standbyCounts = Gen.Choose(1, 6).SelectMany(n => Gen.Choose(1, n).Select(w => (N: n, W: w)));
@@ -44,7 +44,7 @@ public sealed class SynchronousPolicyRecordTests
     }
 
     [Fact]
-    public void Survives_the_store()
+    public void The_record_round_trips_through_JSON()
     {
         var policy = SynchronousPolicyRecord.Parse("pg01", 7, "FIRST 1 (pg02, pg03)");
         var back = SynchronousPolicyRecord.FromJson(policy.ToJson());
@@ -55,7 +55,7 @@ public sealed class SynchronousPolicyRecordTests
     }
 
     [Fact]
-    public void Leadership_that_goes_round_leaves_each_list_on_record_once()
+    public void Repeated_failovers_record_each_standby_list_once()
     {
         SynchronousPolicyRecord? record = null;
         for (var timeline = 1; timeline <= 200; timeline++)
@@ -70,9 +70,9 @@ public sealed class SynchronousPolicyRecordTests
     }
 
     [Fact]
-    public void Lists_that_differ_in_their_order_only_are_both_on_record()
+    public void Lists_that_differ_only_in_order_are_both_recorded()
     {
-        // FIRST 1 waits for another standby under each.
+        // FIRST 1 selects a different standby from each list.
         var record = SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg02, pg03)")
             .Before(SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg03, pg02)"));
 

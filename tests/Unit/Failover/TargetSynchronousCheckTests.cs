@@ -23,7 +23,7 @@ public sealed class TargetSynchronousCheckTests
     }
 
     [Fact]
-    public void The_remedy_has_a_list_that_would_do() => Assert.Contains(
+    public void The_remedy_contains_a_valid_standby_list() => Assert.Contains(
         "on b, run ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (\"a\", \"c\")'",
         TargetSynchronousCheck.Run(SynchronousMode.Manual, "ANY 1 (b)", "b", "", Nodes)!.Remedy, StringComparison.Ordinal);
 }

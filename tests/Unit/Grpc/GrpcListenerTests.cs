@@ -12,7 +12,7 @@ public sealed class GrpcListenerTests
     [InlineData("0.0.0.0")]
     [InlineData("::")]
     [InlineData("192.0.2.1")]
-    public void An_address_others_can_reach_is_not_bound_without_TLS(string host)
+    public void A_non_loopback_address_requires_TLS(string host)
     {
         PgClusterException error = Assert.Throws<PgClusterException>(() => new KestrelServerOptions().ListenGrpc(host, 8080, null));
 
@@ -25,10 +25,10 @@ public sealed class GrpcListenerTests
     [InlineData("127.0.0.7")]
     [InlineData("::1")]
     [InlineData("localhost")]
-    public void Loopback_goes_without(string host) => new KestrelServerOptions().ListenGrpc(host, 8080, null);
+    public void A_loopback_address_does_not_require_TLS(string host) => new KestrelServerOptions().ListenGrpc(host, 8080, null);
 
     [Fact]
-    public void A_name_nobody_knows_is_a_configuration_error() =>
+    public void An_unresolvable_host_name_is_a_configuration_error() =>
         Assert.Equal(
             Reason.InvalidConfiguration,
             Assert.Throws<PgClusterException>(() => new KestrelServerOptions().ListenGrpc("no such host", 8080, null)).Reason);
@@ -60,7 +60,7 @@ public sealed class GrpcListenerTests
     }
 
     [Fact]
-    public void TLS_options_are_not_dropped_for_a_plain_address() =>
+    public void TLS_options_with_an_http_address_are_refused() =>
         Assert.Throws<ArgumentException>(
             () => GrpcConnection.Open(new Uri("http://127.0.0.1:1"), new GrpcConnectionOptions { Tls = new("ca.pem", null, null) }));
 }

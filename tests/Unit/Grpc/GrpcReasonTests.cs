@@ -9,12 +9,12 @@ public sealed class GrpcReasonTests
 
     [Theory]
     [MemberData(nameof(EveryReason))]
-    public void Every_reason_has_a_status_and_comes_back_from_its_trailer(Reason reason)
+    public void Every_reason_round_trips_through_a_gRPC_status(Reason reason)
     {
         var status = GrpcReason.ToStatus(new PgClusterException(reason, "why"));
 
         Assert.Equal((reason, "why"), (GrpcReason.Find(status), status.Status.Detail));
-        // Internal tells a client nothing, so only the reason that is one may become it.
+        // The status Internal tells a client nothing, so only Reason.Internal may map to it.
         Assert.Equal(reason == Reason.Internal, status.StatusCode == StatusCode.Internal);
     }
 
@@ -23,6 +23,6 @@ public sealed class GrpcReasonTests
     [InlineData("6")]
     [InlineData("lockheld")]
     [InlineData("")]
-    public void A_reason_of_another_version_is_none(string name) =>
+    public void An_unknown_reason_in_the_trailer_is_ignored(string name) =>
         Assert.Null(GrpcReason.Find(new RpcException(new Status(StatusCode.Aborted, ""), new Metadata { { "pgcluster-reason", name } })));
 }

@@ -8,7 +8,7 @@ public sealed class UnsentRetryTests
     [InlineData(false, 0, 2)]
     [InlineData(true, 0, 1)]
     [InlineData(false, 2, 1)]
-    public async Task Only_an_unsent_call_on_a_connection_that_ended_well_is_repeated_and_only_once(bool sends, int code, int calls)
+    public async Task Only_an_unsent_call_on_a_gracefully_closed_connection_is_retried_once(bool sends, int code, int calls)
     {
         var connections = new Closing(sends, code);
         using var invoker = new HttpMessageInvoker(new UnsentRetry(connections));

@@ -3,7 +3,7 @@ using PgCluster.Handoff;
 
 namespace PgCluster.Tests.Unit.Handoff;
 
-/// <summary>What can be registered, found and removed when. The descriptors are none: the table never looks at them.</summary>
+/// <summary>The descriptors are dummies, because the table never uses them.</summary>
 public sealed class DescriptorTableTests : IDisposable
 {
     readonly DescriptorTable _table = new();
@@ -11,7 +11,7 @@ public sealed class DescriptorTableTests : IDisposable
     public void Dispose() => _table.Dispose();
 
     [Fact]
-    public void What_the_application_has_closed_is_still_in_the_store()
+    public void A_descriptor_closed_by_the_application_stays_open_in_the_table()
     {
         var made = Enumerable.Range(0, 600).Select(i => Add($"listener-{i:000}")).ToArray();
 
@@ -25,7 +25,7 @@ public sealed class DescriptorTableTests : IDisposable
     [InlineData("InProgress", HandoffError.UpgradeInProgress)]
     [InlineData("Completed", HandoffError.UpgradeCompleted)]
     [InlineData("Stopped", HandoffError.Stopped)]
-    public void A_locked_store_finds_what_it_has_and_takes_nothing_new(string name, HandoffError expected)
+    public void A_locked_table_allows_lookups_and_refuses_additions(string name, HandoffError expected)
     {
         using var old = Add("old");
         _table.SetLock(() => Enum.Parse<StoreLock>(name));
@@ -44,7 +44,7 @@ public sealed class DescriptorTableTests : IDisposable
     [InlineData("InProgress", false)]
     [InlineData("Completed", true)]
     [InlineData("Stopped", true)]
-    public void Only_a_transfer_keeps_things_from_being_removed(string name, bool removed)
+    public void Removal_is_refused_only_during_a_transfer(string name, bool removed)
     {
         using var own = Add("one");
         var copy = _table.Entries.Single().Copy;
@@ -58,11 +58,11 @@ public sealed class DescriptorTableTests : IDisposable
     }
 
     [Fact]
-    public void Removing_what_is_not_there_names_it() =>
+    public void Removing_an_unknown_id_fails_and_names_the_id() =>
         Assert.Contains("'gone'", Assert.Throws<HandoffException>(() => _table.Remove("gone")).Message, StringComparison.Ordinal);
 
     [Fact]
-    public void An_id_is_of_one_kind()
+    public void A_lookup_with_the_wrong_kind_fails()
     {
         using var own = Add("one");
 
@@ -70,7 +70,7 @@ public sealed class DescriptorTableTests : IDisposable
     }
 
     [Fact]
-    public void What_was_inherited_and_not_asked_for_is_removed()
+    public void Unused_inherited_descriptors_are_removed()
     {
         string[] ids = ["looked-up", "made", "unused"];
         _table.Inherit(ids.Select(
@@ -86,7 +86,7 @@ public sealed class DescriptorTableTests : IDisposable
     }
 
     [Fact]
-    public void A_maker_that_fails_leaves_nothing()
+    public void A_failed_factory_adds_no_entry()
     {
         Assert.Throws<IOException>(() => _table.GetOrAdd<SafeHandle>("one", DescriptorKind.Listener, Own, () => throw new IOException()));
 
@@ -96,10 +96,10 @@ public sealed class DescriptorTableTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData(null)]
-    public void An_id_is_not_empty(string? id) => Assert.ThrowsAny<ArgumentException>(() => Add(id!));
+    public void An_empty_id_is_refused(string? id) => Assert.ThrowsAny<ArgumentException>(() => Add(id!));
 
     [Fact]
-    public void An_id_is_not_endless() => Assert.Throws<ArgumentException>(() => Add(new string('a', DescriptorTable.LongestId + 1)));
+    public void An_overlong_id_is_refused() => Assert.Throws<ArgumentException>(() => Add(new string('a', DescriptorTable.LongestId + 1)));
 
     SafeHandle Add(string id) =>
         _table.GetOrAdd(id, DescriptorKind.Listener, Own, () => ("", new FakeHandle(), (SafeHandle)new FakeHandle()));

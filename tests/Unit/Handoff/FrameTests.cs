@@ -28,7 +28,7 @@ public sealed class FrameTests
 
     [Theory]
     [MemberData(nameof(Messages))]
-    public void Every_message_has_one_form(string json, object message)
+    public void Every_message_has_the_expected_encoding_and_round_trips(string json, object message)
     {
         var frame = Frame.Encode((HandoffMessage)message);
 
@@ -44,7 +44,7 @@ public sealed class FrameTests
             Messages.Select(row => row.Data.Item2.GetType()).Distinct().Count());
 
     [Fact]
-    public void What_a_later_version_adds_is_not_read() =>
+    public void Unknown_fields_are_ignored() =>
         Assert.Equal(new HandoffMessage.Descriptor("api"), Frame.Decode("""{"colour":"red","id":"api","type":"descriptor"}"""u8));
 
     [Theory]
@@ -57,14 +57,14 @@ public sealed class FrameTests
     [InlineData("""{"type":"welcome","id":"a","version":1}""")]
     [InlineData("""{"type":"hello","id":"a","lowest":-1,"highest":1}""")]
     [InlineData("{\"type\":\"ready\"")]
-    public void What_is_no_message_is_an_error(string json) =>
+    public void A_malformed_message_is_a_protocol_error(string json) =>
         Assert.Equal(HandoffError.Protocol, Assert.Throws<HandoffException>(() => Frame.Decode(Encoding.UTF8.GetBytes(json))).Error);
 
     [Theory]
     [InlineData(0u)]
     [InlineData(Frame.LongestMessage + 1u)]
     [InlineData(uint.MaxValue)]
-    public void A_length_that_no_message_has_is_an_error(uint length)
+    public void An_invalid_length_is_a_protocol_error(uint length)
     {
         byte[] header = [(byte)(length >> 24), (byte)(length >> 16), (byte)(length >> 8), (byte)length];
 
@@ -72,13 +72,13 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void The_largest_state_fits() =>
+    public void The_largest_state_fits_in_a_frame() =>
         Assert.InRange(
             Frame.Encode(new HandoffMessage.State(int.MaxValue, new byte[StateSnapshot.MaxBytes])).Length, 1,
             Frame.LongestMessage + Frame.HeaderBytes);
 
     [Fact]
-    public void Versions_0_to_9999_have_forms_of_their_own_and_read_back()
+    public void Versions_0_to_9999_have_distinct_encodings_and_round_trip()
     {
         var forms = Enumerable.Range(0, 10000).Select(version => Frame.Encode(new HandoffMessage.Hello("b", 0, (uint)version))).ToArray();
 
@@ -87,7 +87,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void Any_version_reads_back() =>
+    public void Any_version_range_round_trips() =>
         Prop.ForAll<uint, uint>((lowest, highest) =>
         {
             var read = Read(Frame.Encode(new HandoffMessage.Hello("b", lowest, highest)));

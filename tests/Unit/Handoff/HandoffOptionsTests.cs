@@ -9,7 +9,7 @@ public sealed class HandoffOptionsTests
     [InlineData("1")]
     [InlineData("4711")]
     [InlineData("3f2c.pg-01_b")]
-    public void An_id_is_a_part_of_a_name(string id) => new HandoffOptions { Directory = "/run/x", Id = id }.Validate();
+    public void An_id_that_is_safe_in_a_file_name_is_accepted(string id) => new HandoffOptions { Directory = "/run/x", Id = id }.Validate();
 
     [Theory]
     [InlineData("")]
@@ -22,14 +22,14 @@ public sealed class HandoffOptionsTests
     [InlineData("-a")]
     [InlineData("ä")]
     [InlineData("0123456789012345678901234567890123456789012345678901234567890123456789")]
-    public void An_id_that_leads_elsewhere_is_refused(string id) =>
+    public void An_id_that_is_unsafe_in_a_file_name_is_refused(string id) =>
         Assert.ThrowsAny<ArgumentException>(() => new HandoffOptions { Directory = "/run/x", Id = id }.Validate());
 
     [Theory]
     [InlineData(0)]
     [InlineData(-1)]
     [InlineData(86401)]
-    public void A_timeout_that_cannot_be_is_named(int seconds)
+    public void An_upgrade_timeout_out_of_range_is_refused(int seconds)
     {
         var error = Assert.Throws<ArgumentException>(
             () => new HandoffOptions { Directory = "/run/x", Id = "a", UpgradeTimeout = TimeSpan.FromSeconds(seconds) }.Validate());
@@ -38,7 +38,7 @@ public sealed class HandoffOptionsTests
     }
 
     [Fact]
-    public void An_owner_waits_a_minute_unless_told_otherwise() =>
+    public void The_upgrade_timeout_defaults_to_one_minute() =>
         Assert.Equal(TimeSpan.FromMinutes(1), new HandoffOptions { Directory = "/run/x", Id = "a" }.UpgradeTimeout);
 
     [Theory]

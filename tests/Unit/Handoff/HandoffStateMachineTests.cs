@@ -33,7 +33,7 @@ public sealed class HandoffStateMachineTests
     [InlineData(HandoffState.Stopped, HandoffEvent.TransferSucceeded, Nothing)]
     [InlineData(HandoffState.Stopped, HandoffEvent.TransferFailed, Nothing)]
     [InlineData(HandoffState.Stopped, HandoffEvent.Stop, "Stopped")]
-    public void A8(HandoffState state, HandoffEvent happened, string expected)
+    public void Every_event_in_every_state_has_the_expected_transition(HandoffState state, HandoffEvent happened, string expected)
     {
         var transition = HandoffStateMachine.Next(state, happened);
 
@@ -45,10 +45,11 @@ public sealed class HandoffStateMachineTests
     public void The_table_has_every_case() =>
         Assert.Equal(
             Enum.GetValues<HandoffState>().Length * Enum.GetValues<HandoffEvent>().Length,
-            typeof(HandoffStateMachineTests).GetMethod(nameof(A8))!.GetCustomAttributes(typeof(InlineDataAttribute), false).Length);
+            typeof(HandoffStateMachineTests).GetMethod(nameof(Every_event_in_every_state_has_the_expected_transition))!
+                .GetCustomAttributes(typeof(InlineDataAttribute), false).Length);
 
     [Fact]
-    public void Whatever_happens_a_process_ends_once()
+    public void No_sequence_of_events_completes_a_process_twice()
     {
         foreach (var order in Orders(length: 6))
         {
@@ -69,7 +70,7 @@ public sealed class HandoffStateMachineTests
     [InlineData(HandoffState.Transferring, "InProgress")]
     [InlineData(HandoffState.Draining, "Completed")]
     [InlineData(HandoffState.Stopped, "Stopped")]
-    public void The_store_is_locked_by_the_state(HandoffState state, string expected) =>
+    public void The_state_determines_the_lock_of_the_descriptor_table(HandoffState state, string expected) =>
         Assert.Equal(expected, HandoffStateMachine.LockIn(state).ToString());
 
     static IEnumerable<HandoffEvent[]> Orders(int length) => length == 0

@@ -12,7 +12,7 @@ public sealed class ProtocolVersionsTests
     [InlineData(2u, 9u, 0u, 5u, 5u)]
     [InlineData(0u, 1u, 2u, 3u, null)]
     [InlineData(2u, 3u, 0u, 1u, null)]
-    public void The_highest_that_both_know_is_spoken(uint lowest, uint highest, uint otherLowest, uint otherHighest, uint? expected)
+    public void The_highest_common_version_is_negotiated(uint lowest, uint highest, uint otherLowest, uint otherHighest, uint? expected)
     {
         var (one, other) = (new ProtocolVersions(lowest, highest), new ProtocolVersions(otherLowest, otherHighest));
 
@@ -21,5 +21,5 @@ public sealed class ProtocolVersionsTests
     }
 
     [Fact]
-    public void The_first_version_is_still_spoken() => Assert.Equal(0u, ProtocolVersions.Supported.Lowest);
+    public void The_first_version_is_still_supported() => Assert.Equal(0u, ProtocolVersions.Supported.Lowest);
 }

@@ -34,7 +34,7 @@ public sealed class CheckGaugesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_old_result_is_not_exported_nor_one_from_before_a_failed_run()
+    public async Task A_result_is_not_exported_after_it_expires_or_a_run_fails()
     {
         await ScrapeAsync();
         _time.Advance(CheckGauges.Lifetime);

@@ -58,7 +58,7 @@ public sealed class CheckupTests
     }
 
     [Fact]
-    public void A_sound_cluster_passes_every_check()
+    public void A_healthy_cluster_passes_every_check()
     {
         var checks = Checkup.Run(Sound);
         Assert.All(checks, c => Assert.Equal(CheckStatus.Passed, c.Status));
@@ -188,7 +188,7 @@ public sealed class CheckupTests
 
     [Theory]
     [MemberData(nameof(Faults))]
-    internal void What_is_wrong_is_said_with_evidence_and_remedy(string name, CheckStatus status, CheckupFacts facts)
+    internal void Each_fault_is_reported_with_evidence_and_remedy(string name, CheckStatus status, CheckupFacts facts)
     {
         var checks = Checkup.Run(facts);
         var check = Assert.Single(checks, c => c.Name == name && c.Status != CheckStatus.Passed);
@@ -199,7 +199,7 @@ public sealed class CheckupTests
     }
 
     [Fact]
-    public void A_standby_that_has_a_recovery_target_and_a_primary_that_has_one_are_told_apart()
+    public void A_recovery_target_is_a_warning_on_a_primary_and_a_failure_on_a_standby()
     {
         var left = new ObservedSettings(
             true, false, TimeSpan.Zero) { RecoveryTargets = ["recovery_target_xid = '3' in postgresql.conf:7"] };
@@ -210,7 +210,7 @@ public sealed class CheckupTests
     }
 
     [Fact]
-    public void Nobody_is_told_to_start_what_runs()
+    public void A_remedy_does_not_suggest_starting_a_running_service()
     {
         var full = WithMember(
             View.Store.Endpoints[1] with { IsFull = true }) with { Consensus = Agreed(HealthState.Healthy) with { Present = [] } };
@@ -224,19 +224,19 @@ public sealed class CheckupTests
     }
 
     [Fact]
-    public void A_leader_is_asked_for_only_where_the_agents_elect() =>
+    public void The_leader_check_is_skipped_under_Pacemaker() =>
         Assert.DoesNotContain(
             Checkup.Run(Sound with { Leader = null, Config = Config with { Manager = ClusterManager.Pacemaker } }),
             c => c.Name == "OneLeader");
 
     [Fact]
-    public void What_could_not_be_read_is_neither_praised_nor_blamed() =>
+    public void Checks_that_need_etcd_are_omitted_when_it_was_not_read() =>
         Assert.DoesNotContain(
             Checkup.Run(Sound with { StoreWasRead = false, Leader = null }),
             c => c.Name is "OneLeader" or "LeaderGuarded" or "NotSuspended");
 
     [Fact]
-    public void What_no_pooler_limits_and_what_one_does_not_say_is_no_fault() => Assert.All(
+    public void Unlimited_unreported_and_sufficient_pooler_timeouts_pass() => Assert.All(
         Checkup.Run(WithPooler(
             Pooler(new PoolerSettings { QueryWaitTimeoutSeconds = 0 }),
             Pooler(Settings with { QueryWaitTimeoutSeconds = 25.1, QueryTimeoutSeconds = 25.1, ServerLoginRetrySeconds = 1 }))),

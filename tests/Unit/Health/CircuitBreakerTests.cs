@@ -13,7 +13,7 @@ public sealed class CircuitBreakerTests
     public CircuitBreakerTests() => _breaker = new CircuitBreaker(Window, 10, _time);
 
     [Fact]
-    public void Either_kind_opens_it_at_its_threshold()
+    public void Read_and_write_errors_each_open_the_breaker_at_the_threshold()
     {
         Fail(9, NodeErrorKind.Read);
         Fail(9, NodeErrorKind.Write);
@@ -28,7 +28,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public void An_error_outside_of_the_window_does_not_count_not_even_one()
+    public void Errors_outside_the_window_do_not_count()
     {
         Fail(1, NodeErrorKind.Read);
         _time.Advance(Window - TimeSpan.FromTicks(1));
@@ -42,7 +42,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public void More_errors_than_the_threshold_keep_the_newest()
+    public void The_newest_errors_are_kept_when_the_threshold_is_exceeded()
     {
         Fail(10, NodeErrorKind.Write);
         _time.Advance(Window / 2);
@@ -52,7 +52,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public async Task Any_number_of_threads_may_use_it()
+    public async Task The_breaker_is_thread_safe()
     {
         var breaker = new CircuitBreaker(Window, 1000, _time);
         await Parallel.ForAsync(0, 1000, TestContext.Current.CancellationToken, (i, _) =>
@@ -65,7 +65,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public void Once_stopped_it_is_open_for_nobody_and_stays_so()
+    public void A_stopped_breaker_stays_closed()
     {
         using var stop = new CancellationTokenSource();
         var breaker = new CircuitBreaker(Window, 1, _time, stop.Token);
@@ -78,7 +78,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public void No_window_and_no_threshold_are_refused()
+    public void A_zero_window_or_threshold_is_refused()
     {
         Assert.Throws<ArgumentOutOfRangeException>(() => new CircuitBreaker(TimeSpan.Zero, 1, _time));
         Assert.Throws<ArgumentOutOfRangeException>(() => new CircuitBreaker(Window, 0, _time));

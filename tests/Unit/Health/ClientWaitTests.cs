@@ -12,7 +12,8 @@ public sealed class ClientWaitTests
     [InlineData("relation", 2, 1, 5, CheckStatus.Failed)]
     [InlineData("advisory", 20, 60, 0, CheckStatus.Passed)]
     [InlineData("advisory", 20, 60, 5, CheckStatus.Failed)]
-    public void The_head_of_a_chain_is_named_without_its_query(string type, int waiters, int seconds, int queued, CheckStatus expected)
+    public void The_root_blocker_of_a_lock_chain_is_reported_without_its_query(
+        string type, int waiters, int seconds, int queued, CheckStatus expected)
     {
         var chain = Enumerable.Range(2, waiters)
             .Select(pid => Session(pid) with { BlockedBy = [pid - 1], WaitEvent = $"Lock:{type}", LockSeconds = seconds });

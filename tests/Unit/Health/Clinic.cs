@@ -4,7 +4,7 @@ using PgCluster.Engine.Health;
 
 namespace PgCluster.Tests.Unit.Health;
 
-/// <summary>Observers P1, P2, … who look at nodes G1, G2, … in rounds; time passes between them as a test says.</summary>
+/// <summary>Simulates observers P1, P2, … that probe nodes G1, G2, … in rounds. The test advances the time between rounds.</summary>
 internal sealed class Clinic
 {
     private readonly Dictionary<string, Dictionary<string, (TimeSpan Attempt, TimeSpan? Success)>> _observers = [];
@@ -50,7 +50,7 @@ internal sealed class Clinic
 
     public IReadOnlyList<string> Healthy => See().Healthy;
 
-    /// <summary>A look that found a node well, or not.</summary>
+    /// <summary>A successful or failed probe.</summary>
     public static NodeProbe Look(string node, bool well, long at = 0, Lsn? primaryAt = null) => new(
         node,
         at,

@@ -14,7 +14,7 @@ public sealed class DurabilityCheckupTests
     [Theory]
     [InlineData("ANY 1 (pg02, pg03)", CheckStatus.Failed)]
     [InlineData("", CheckStatus.Warning)]
-    public void A_gap_on_a_standby_fails_a_synchronous_cluster(string names, CheckStatus expected)
+    public void A_durability_gap_on_a_standby_fails_the_check_of_a_synchronous_cluster(string names, CheckStatus expected)
     {
         var check = Assert.Single(DurabilityCheckup.Run(Unsafe.Server("pg01", s => s with { SynchronousStandbyNames = names })));
         Assert.Equal(expected, check.Status);
@@ -23,7 +23,7 @@ public sealed class DurabilityCheckupTests
     }
 
     [Fact]
-    public void Unknown_gaps_do_not_pass() => Assert.Equal(
+    public void Unknown_durability_gaps_are_a_warning() => Assert.Equal(
         CheckStatus.Warning,
         Assert.Single(DurabilityCheckup.Run(SampleView.Sound().Server("pg02", s => s with { DurabilityGaps = null }))).Status);
 

@@ -7,7 +7,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;
 
-/// <summary>What holds of consensus whatever the observers say.</summary>
+/// <summary>Invariants of the health consensus for arbitrary votes.</summary>
 public sealed class HealthConsensusProperties
 {
     private static readonly HealthConfig Times = new();
@@ -32,17 +32,17 @@ public sealed class HealthConsensusProperties
             better[i] = (0, 0);
             if (ages[i].Attempt < 60)
             {
-                // A voter changes its mind for the better.
+                // An observer changes its vote to healthy.
                 Assert.False(before == HealthState.Healthy && Judge(better, rule).State != HealthState.Healthy);
             }
         }
 
-        // Somebody new joins and sees it well.
+        // A new observer joins and votes healthy.
         Assert.False(before == HealthState.Healthy && Judge([.. ages, (0, 0)], rule).State != HealthState.Healthy);
     }).Verify();
 
     [Fact]
-    public void Two_groups_without_a_common_voter_never_both_have_a_strict_majority() =>
+    public void Two_disjoint_groups_never_both_have_a_strict_majority() =>
         Prop.ForAll(Gen.Choose(1, 99).ToArbitrary(), Gen.Choose(0, 99).ToArbitrary(), (voters, group) =>
         {
             var one = Math.Min(group, voters);
@@ -52,10 +52,10 @@ public sealed class HealthConsensusProperties
         }).Verify();
 
     [Fact]
-    public void With_half_or_more_two_groups_can_both_have_it() => Assert.Equal(2, HealthConsensus.Needed(QuorumRule.HalfOrMore, 4));
+    public void HalfOrMore_needs_two_of_four_votes() => Assert.Equal(2, HealthConsensus.Needed(QuorumRule.HalfOrMore, 4));
 
     [Fact]
-    public void Nothing_is_healthy_that_too_few_have_seen_and_time_alone_never_makes_anything_healthy() =>
+    public void A_node_is_healthy_only_with_enough_recent_healthy_votes() =>
         Prop.ForAll(Ages, Rules, (ages, rule) =>
         {
             var verdict = Judge(ages, rule);
@@ -63,7 +63,7 @@ public sealed class HealthConsensusProperties
             Assert.Equal(ages.Count(a => a.Attempt < 60 && a.Success < 10), verdict.HealthyVotes);
             Assert.Equal(verdict.HealthyVotes >= verdict.Needed, verdict.IsHealthy);
 
-            // Voters that leave make a majority of fewer; those that stay keep their word only as long as it is fresh.
+            // Expired observers shrink the majority, but the votes of the remaining ones age too.
             var later = Judge([.. ages.Select(a => (a.Attempt + 10, a.Success + 10))], rule);
             Assert.False(later.IsHealthy);
         }).Verify();

@@ -17,7 +17,7 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void A_node_that_becomes_well_is_healthy()
+    public void A_recovered_node_becomes_healthy()
     {
         var clinic = new Clinic().Round("P1", ("G1", false));
         Assert.Empty(clinic.Healthy);
@@ -34,7 +34,7 @@ public sealed class HealthConsensusTests
         Assert.Empty(new Clinic().Round("P1", ("G1", true)).After(10).Round("P1", ("G1", false)).Healthy);
 
     [Fact]
-    public void Observers_that_have_stopped_looking_lose_their_vote()
+    public void Observers_that_stop_probing_lose_their_vote()
     {
         var clinic = new Clinic().Round("P1", ("G1", false)).Round("P2", ("G1", false)).After(59.999).Round("P3", ("G1", true));
         Assert.Empty(clinic.Healthy);
@@ -54,7 +54,7 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void Who_does_not_know_a_node_votes_against_it()
+    public void An_observer_that_has_not_probed_a_node_counts_against_it()
     {
         var onlyThird = new Clinic().Round("P1", ("G1", true)).Round("P2", ("G1", true)).Round("P3", ("G1", true), ("G2", true));
         Assert.Equal(["G1"], onlyThird.Healthy);
@@ -67,7 +67,7 @@ public sealed class HealthConsensusTests
     [Theory]
     [InlineData(QuorumRule.HalfOrMore, true)]
     [InlineData(QuorumRule.StrictMajority, false)]
-    public void Of_two_voters_one_is_enough_for_half_and_not_for_a_majority(QuorumRule rule, bool oneOfTwo)
+    public void One_of_two_votes_satisfies_HalfOrMore_but_not_StrictMajority(QuorumRule rule, bool oneOfTwo)
     {
         var clinic = new Clinic { Rule = rule }.Round("P1", ("G1", false));
         Assert.Empty(clinic.Healthy);
@@ -78,7 +78,7 @@ public sealed class HealthConsensusTests
     [Theory]
     [InlineData(QuorumRule.HalfOrMore, true)]
     [InlineData(QuorumRule.StrictMajority, false)]
-    public void Votes_against_add_up(QuorumRule rule, bool oneOfTwo)
+    public void Enough_unhealthy_votes_override_a_healthy_one(QuorumRule rule, bool oneOfTwo)
     {
         var clinic = new Clinic { Rule = rule }.Round("P1", ("G1", true));
         Assert.Equal(["G1"], clinic.Healthy);
@@ -87,7 +87,7 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void Nodes_join_and_leave_as_they_are_seen()
+    public void The_set_of_healthy_nodes_follows_the_probes()
     {
         var clinic = new Clinic().Round("P1", ("G1", true), ("G2", false));
         Assert.Equal(["G1"], clinic.Healthy);
@@ -99,17 +99,17 @@ public sealed class HealthConsensusTests
     [Theory]
     [InlineData(QuorumRule.HalfOrMore, new[] { 1, 1, 1, 2, 2, 3, 3, 4 })]
     [InlineData(QuorumRule.StrictMajority, new[] { 1, 1, 2, 2, 3, 3, 4, 4 })]
-    public void Votes_needed_of_none_to_seven(QuorumRule rule, int[] needed) =>
+    public void Each_quorum_rule_needs_the_expected_votes_for_up_to_seven_observers(QuorumRule rule, int[] needed) =>
         Assert.Equal(needed, Enumerable.Range(0, 8).Select(voters => HealthConsensus.Needed(rule, voters)));
 
     [Fact]
-    public void Nobody_is_called_unhealthy_when_too_few_speak()
+    public void Health_is_unknown_when_too_few_observers_report()
     {
         Assert.Equal(HealthState.Unknown, new Clinic().See("G1").Of("G1").State);
         Assert.False(new Clinic().See("G1").HasQuorum);
         Assert.Equal(HealthState.Unknown, new Clinic().See().Of("G9").State);
 
-        // Two of three fell silent, with the store gone for a while: the third, back first, does not decide alone.
+        // After an etcd outage, the first of three observers to report again must not decide alone.
         var clinic = new Clinic().Round("P1", ("G1", true)).Round("P2", ("G1", true)).Round("P3", ("G1", true)).After(15)
             .Round("P1", ("G1", false));
         Assert.Equal(HealthState.Unknown, clinic.See().Of("G1").State);
@@ -120,7 +120,7 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void A_reader_adds_the_time_it_has_had_a_report()
+    public void The_age_of_a_vote_includes_the_time_since_its_report_was_received()
     {
         var report = new HealthReport("P1", default, [new HealthVote("G1", 500, 2500, true, true, true, 1, "well")]);
         var vote = HealthConsensus.Judge([new ObserverView(report, TimeSpan.FromSeconds(4))], [], new()).Of("G1").Votes.Single();
@@ -137,7 +137,7 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void A_report_reads_back_as_it_was_and_nothing_else_is_taken_for_one()
+    public void A_report_round_trips_and_invalid_JSON_is_rejected()
     {
         var report = new HealthReport("P1", DateTimeOffset.UnixEpoch, [new HealthVote("G1", 1.5, null, false, true, false, 2, "half")]);
         var back = HealthReport.FromJson(report.ToJson())!;

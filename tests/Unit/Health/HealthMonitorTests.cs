@@ -48,7 +48,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_first_round_is_written_whatever_it_found()
+    public async Task The_first_round_is_written_even_if_all_probes_fail()
     {
         Down("G1");
         Down("G2");
@@ -75,7 +75,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_own_view_turns_at_once()
+    public async Task The_local_state_changes_at_the_first_failed_probe()
     {
         await StartAsync();
         await NextRoundAsync();
@@ -96,7 +96,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     [InlineData(10, true, new[] { 0, 0, 0, 1000, 0, 1000, 0 })]
     [InlineData(10, false, new[] { 0, 0, 0, 0, 0, 0, 0 })]
     [InlineData(6, true, new[] { 0, 0, 0, 0, 0, 0, 0 })]
-    public async Task Every_other_look_is_left_out_while_all_are_well_and_the_timeout_has_room(
+    public async Task Every_second_probe_is_skipped_while_all_nodes_are_healthy_and_the_timeout_allows(
         int failoverTimeout, bool areAllWell, int[] ages)
     {
         if (!areAllWell)
@@ -121,7 +121,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_store_that_hangs_is_given_up_and_the_loop_goes_on()
+    public async Task A_hanging_etcd_write_times_out_and_the_loop_continues()
     {
         await StartAsync();
         _store.PutAsync(Arg.Any<string>(), Arg.Any<string>(), Arg.Any<IStoreLease?>(), Arg.Any<CancellationToken>())
@@ -139,7 +139,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_node_that_hangs_delays_a_round_by_the_budget_and_no_other_node()
+    public async Task A_hanging_node_delays_the_round_by_the_probe_timeout_but_not_the_other_probes()
     {
         _agents["G1"] = NeverAsync<NodeReport>;
         _run = _monitor.RunAsync(_stop.Token);
@@ -151,12 +151,12 @@ public sealed class HealthMonitorTests : IAsyncDisposable
         Assert.Equal(TimeSpan.Zero, _monitor.LastProbe("G2")!.Latency);
         Assert.True(_monitor.LastProbe("G2")!.Success);
 
-        // Ages count from the beginning of the look.
+        // Ages count from the start of the probe.
         Assert.All(_written[0].Votes, v => Assert.Equal(1000, v.AttemptAgeMs));
     }
 
     [Fact]
-    public async Task Its_key_stands_under_its_lease_which_is_taken_again_when_it_was_lost()
+    public async Task The_report_is_written_under_a_lease_that_is_replaced_when_lost()
     {
         using var lost = new CancellationTokenSource();
         var first = Lease(lost.Token);
@@ -176,7 +176,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task It_knows_the_servers_as_long_as_their_agents_answer()
+    public async Task The_WAL_end_is_computed_from_the_agents_that_respond()
     {
         await StartAsync();
         Assert.Equal((false, null), (End.HasPrimary, End.Lsn));
@@ -202,7 +202,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task One_that_is_followed_leaves_its_word_for_the_next()
+    public async Task An_in_place_upgrade_does_not_revoke_the_lease_of_the_report()
     {
         var lease = Lease(CancellationToken.None);
         _store.GrantLeaseAsync(Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Returns(lease);

@@ -42,7 +42,7 @@ public sealed class HealthRoutesTests
     [InlineData("/readiness", "primary async sync quorum hidden")]
     [InlineData("/readiness?lag=0", "primary")]
     [InlineData("/readiness?lag=0&mode=write", "primary async sync quorum hidden")]
-    public void A_request_selects_these_nodes(string request, string expected) => Assert.Equal(
+    public void Each_route_matches_the_expected_nodes(string request, string expected) => Assert.Equal(
         expected,
         string.Join(' ', Nodes.Where(n => HealthRoutes.Holds(request.Split('?')[0], n.Value, Parse(request))).Select(n => n.Key)));
 

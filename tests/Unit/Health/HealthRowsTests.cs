@@ -15,7 +15,7 @@ public sealed class HealthRowsTests
     private static readonly Dictionary<string, NodeSuspension> Nobody = [];
 
     [Fact]
-    public void A_node_out_of_service_is_one_whatever_else_was_decided()
+    public void A_node_out_of_service_is_shown_as_suspended()
     {
         var suspension = new NodeSuspension { Cluster = "c", Name = "G2", Owner = "ann@db", Why = "a new disk", Since = default };
 
@@ -27,7 +27,7 @@ public sealed class HealthRowsTests
     }
 
     [Fact]
-    public void The_three_views_stand_side_by_side()
+    public void A_row_has_the_local_consensus_and_administrative_states()
     {
         var consensus = new Clinic().Round("G1", ("G1", true), ("G2", true), ("G3", false))
             .Round("P", ("G1", true), ("G2", false), ("G3", false)).See();
@@ -42,12 +42,12 @@ public sealed class HealthRowsTests
     }
 
     [Fact]
-    public void Without_the_store_there_is_no_consensus() =>
+    public void The_consensus_is_unknown_without_etcd() =>
         Assert.All(
             HealthRows.Nodes(Config, [], null, Nobody), r => Assert.Equal((HealthState.Unknown, 0, 0), (r.Consensus, r.Voters, r.Needed)));
 
     [Fact]
-    public void Of_the_quorum_it_says_who_is_missing()
+    public void The_quorum_report_lists_missing_observers()
     {
         var quorum = HealthRows.Quorum(Config, [Report("G1", 1, true), Report("witness", 15, true), Report("old", 70, true)]);
 
@@ -71,7 +71,7 @@ public sealed class HealthRowsTests
     [InlineData("", false)]
     [InlineData("a/b", false)]
     [InlineData("ä", false)]
-    public void An_observer_has_a_name_of_its_own(string name, bool good)
+    public void An_observer_name_must_be_valid_and_differ_from_node_names(string name, bool good)
     {
         var error = Record.Exception(() => ObserverName.Check(name, Config));
         Assert.Equal(good ? null : Reason.InvalidArgument, (error as PgClusterException)?.Reason);

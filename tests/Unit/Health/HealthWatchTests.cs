@@ -34,7 +34,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task It_knows_what_was_there_then_what_changes_and_forgets_what_goes()
+    public async Task The_cache_loads_existing_reports_and_follows_puts_and_deletes()
     {
         Stored(10, Entry("P1", 5));
         Start();
@@ -54,7 +54,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Any_number_of_threads_may_ask_while_it_changes()
+    public async Task The_cache_can_be_read_concurrently_with_updates()
     {
         Stored(10, Entry("P1", 5));
         Start();
@@ -72,7 +72,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_it_knows_ages_by_its_own_clock_from_when_it_saw_that_revision()
+    public async Task A_report_ages_by_the_local_clock_from_when_its_revision_was_first_seen()
     {
         Stored(10, Entry("P1", 5));
         Start();
@@ -80,13 +80,13 @@ public sealed class HealthWatchTests : IAsyncDisposable
         _time.Advance(TimeSpan.FromSeconds(9));
         Assert.Equal(9, _watch.Now().Of("G1").Votes[0].SuccessAgeSeconds);
 
-        // A gap: the list brings the same revision again, which is as old as it was, and another that is new.
+        // After a watch gap, a revision that is listed again keeps its age, and a new one starts at zero.
         Stored(20, Entry("P1", 5), Entry("P2", 20));
         _events.Writer.TryWrite(new StoreEvent.Gap(15));
         await UntilAsync("P1", "P2");
         Assert.Equal([9, 0], _watch.Now().Of("G1").Votes.Select(v => v.SuccessAgeSeconds!.Value));
 
-        // What the watch delivers late does not go before what the list had.
+        // A late watch event does not overwrite a newer listed value.
         _events.Writer.TryWrite(new StoreEvent.Put(Entry("P2", 19, well: false)));
         _events.Writer.TryWrite(new StoreEvent.Put(Entry("P3", 21)));
         await UntilAsync("P1", "P2", "P3");
@@ -100,13 +100,13 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task After_a_silence_old_words_that_waited_do_not_look_fresh()
+    public async Task Reports_queued_during_a_freeze_do_not_count_as_fresh()
     {
         Stored(10, Entry("P1", 5), Entry("P2", 6));
         Start();
         await UntilAsync("P1", "P2");
 
-        // A frozen process: the node failed meanwhile, P2 went, and everything written since waits in order.
+        // While the process was frozen, the node failed, P2 left, and all watch events were queued.
         _time.Advance(TimeSpan.FromSeconds(20));
         Stored(40, Entry("P1", 39, well: false));
         for (var revision = 20; revision < 39; revision++)
@@ -123,7 +123,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_store_that_fails_is_asked_again()
+    public async Task A_failed_etcd_read_is_retried()
     {
         _store.ListAsync("/health/", Arg.Any<CancellationToken>())
             .Returns<StoreRange>(_ => throw new PgClusterException(Reason.StoreUnavailable, "away"));
@@ -136,7 +136,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Nobody_speaks_for_somebody_else_and_what_is_no_report_is_no_vote()
+    public async Task Malformed_reports_and_reports_under_the_key_of_another_observer_are_ignored()
     {
         var lie = Entry("P1", 6) with { Key = "/health/P9" };
         Stored(10, Entry("P1", 5), lie, Entry("P2", 7) with { Value = "nonsense" });
@@ -147,7 +147,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Who_asks_once_waits_until_each_has_written_again()
+    public async Task A_single_read_waits_for_a_new_report_from_each_observer()
     {
         Stored(10, Entry("P1", 5), Entry("P2", 6));
         var reading = new HealthReader(_store, Config, _time).ReadAsync(Token);
@@ -158,7 +158,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Who_asks_once_takes_the_word_of_one_that_does_not_write_as_old_as_it_says()
+    public async Task A_single_read_uses_the_timestamp_of_a_report_that_is_not_renewed()
     {
         var stale = Entry("P2", 6);
         _time.Advance(TimeSpan.FromSeconds(30));
@@ -174,7 +174,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Who_asks_once_with_nobody_there_does_not_wait() =>
+    public async Task A_single_read_without_observers_returns_immediately() =>
         Assert.Empty(await new HealthReader(_store, Config, _time).ReadAsync(Token));
 
     public async ValueTask DisposeAsync()

@@ -15,7 +15,7 @@ public sealed class LagLimitTests
     [InlineData("16MiB", 16777216L)]
     [InlineData("1GB", 1073741824L)]
     [InlineData("1TB", 1099511627776L)]
-    public void Sizes_are_PostgreSQLs(string text, long bytes) => Assert.Equal(new LagLimit(bytes, null), LagLimit.TryParse(text));
+    public void Sizes_accept_PostgreSQL_units(string text, long bytes) => Assert.Equal(new LagLimit(bytes, null), LagLimit.TryParse(text));
 
     [Theory]
     [InlineData("5s", 5000)]
@@ -36,7 +36,7 @@ public sealed class LagLimitTests
     [InlineData("16mb")]
     [InlineData("9999999TB")]
     [InlineData("99999999999999999999")]
-    public void Anything_else_is_no_limit(string text) => Assert.Null(LagLimit.TryParse(text));
+    public void An_invalid_limit_is_refused(string text) => Assert.Null(LagLimit.TryParse(text));
 
     [Theory]
     [InlineData("10", 100, 90, true)]
@@ -44,22 +44,23 @@ public sealed class LagLimitTests
     [InlineData("10", 100, 200, true)]
     [InlineData("10", -1, 90, false)]
     [InlineData("10", 100, -1, false)]
-    public void Bytes_are_counted_from_where_the_primary_writes(string limit, int primary, int replayed, bool holds) => Assert.Equal(
-        holds,
-        LagLimit.TryParse(limit)!.Holds(
-            new PostgresStatus
-            {
-                State = NodeState.Running,
-                ReplayLagSeconds = 0,
-                ReplayLsn = replayed < 0 ? null : new Lsn((ulong)replayed)
-            },
-            new WalEnd(primary >= 0, 0, primary < 0 ? null : new Lsn((ulong)primary))));
+    public void A_byte_limit_is_measured_from_the_write_position_of_the_primary(string limit, int primary, int replayed, bool holds) =>
+        Assert.Equal(
+            holds,
+            LagLimit.TryParse(limit)!.Holds(
+                new PostgresStatus
+                {
+                    State = NodeState.Running,
+                    ReplayLagSeconds = 0,
+                    ReplayLsn = replayed < 0 ? null : new Lsn((ulong)replayed)
+                },
+                new WalEnd(primary >= 0, 0, primary < 0 ? null : new Lsn((ulong)primary))));
 
     [Theory]
     [InlineData(5.0, true)]
     [InlineData(5.001, false)]
     [InlineData(null, false)]
-    public void Time_is_the_age_of_the_last_replayed_commit(double? lag, bool holds) =>
+    public void A_time_limit_applies_to_the_replay_lag(double? lag, bool holds) =>
         Assert.Equal(holds, LagLimit.TryParse("5s")!
             .Holds(new PostgresStatus { State = NodeState.Running, ReplayLagSeconds = lag }, new WalEnd(true, 0, null)));
 }

@@ -4,8 +4,8 @@ namespace PgCluster.Tests.Unit.Health;
 
 public sealed class LivenessTests
 {
-    // One verdict a second: + healthy, - unhealthy, ? none. Below it what the node counts as: 1 online, 0 offline. Down after 3 s, up after
-    // 5 s.
+    // One verdict per second: + healthy, - unhealthy, ? unknown. Then the expected states: 1 online, 0 offline. A node is offline after 3 s
+    // and online after 5 s.
     [Theory]
     [InlineData(true, "++++", "1111")]
     [InlineData(true, "---+-", "11111")]
@@ -15,7 +15,7 @@ public sealed class LivenessTests
     [InlineData(true, "-----+++++-++++++", "11100000000000001")]
     [InlineData(false, "++++++", "000001")]
     [InlineData(false, "+++?++++++", "0000000001")]
-    public void A_verdict_has_to_hold_before_it_counts(bool online, string verdicts, string counts)
+    public void A_verdict_takes_effect_only_after_its_hold_time(bool online, string verdicts, string counts)
     {
         var liveness = new Liveness(online);
         var seen = "";
@@ -30,6 +30,6 @@ public sealed class LivenessTests
     }
 
     [Fact]
-    public void Without_a_time_to_hold_it_counts_at_once() =>
+    public void A_verdict_takes_effect_immediately_with_a_zero_hold_time() =>
         Assert.False(new Liveness(true).Next(HealthState.Unhealthy, TimeSpan.Zero, TimeSpan.Zero, TimeSpan.Zero).IsOnline);
 }

@@ -5,7 +5,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.Health;
 
-/// <summary>From the output of systemctl show to the checks.</summary>
+/// <summary>Runs the checks on the output of systemctl show.</summary>
 public sealed class NextStartChecksTests
 {
     private const string Agent = "Id=pgcluster-supervise.service|UnitFileState=enabled|Restart=always";
@@ -23,7 +23,8 @@ public sealed class NextStartChecksTests
     [InlineData("Id=pgcluster-supervise.service|UnitFileState=disabled", Masked, "manual", "Failed AgentStartsAtBoot")]
     [InlineData("Id=pgcluster-supervise.service|UnitFileState=enabled-runtime", Masked, "manual", "Failed AgentStartsAtBoot")]
     [InlineData(Agent, "", "manual", "Warning AgentStartsAtBoot, Warning NoSecondStarter, Warning ServiceLetsGo")]
-    public void On_Debian(string agent, string instance, string startMode, string expected) => Assert.Equal(
+    public void Problems_with_the_agent_unit_and_the_Debian_cluster_unit_are_reported(
+        string agent, string instance, string startMode, string expected) => Assert.Equal(
         expected,
         Problems(Parse($"{agent}||{instance}", "postgresql@15-main.service", "postgresql@15-main.service") with { StartMode = startMode }));
 
@@ -33,7 +34,7 @@ public sealed class NextStartChecksTests
     [InlineData("Id=pg.service|UnitFileState=enabled|MainPID=8|Restart=on-failure", "")] // as sshd, below which pg_ctl was run
     [InlineData("Id=postgresql-15.service|UnitFileState=enabled|Environment=A=b PGDATA=/usr/", "Failed NoSecondStarter")]
     [InlineData("Id=postgresql-15.service|UnitFileState=enabled|Environment=PGDATA=/etc", "")]
-    public void With_another_service(string unit, string expected) =>
+    public void Another_unit_that_manages_the_server_is_reported(string unit, string expected) =>
         Assert.Equal(expected, Problems(Parse($"{Agent}||{unit}", "pg.service", null)));
 
     [Fact]

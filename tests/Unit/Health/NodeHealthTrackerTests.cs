@@ -12,7 +12,7 @@ public sealed class NodeHealthTrackerTests
     public NodeHealthTrackerTests() => _node = new NodeHealthTracker("G1", _time);
 
     [Fact]
-    public void Three_looks_in_a_row_make_it_healthy_and_one_that_fails_ends_that()
+    public void A_node_is_healthy_after_three_successful_probes_and_unhealthy_after_one_failure()
     {
         Assert.Equal(HealthState.Unknown, _node.State);
         Assert.Null(_node.Vote());
@@ -25,10 +25,10 @@ public sealed class NodeHealthTrackerTests
     }
 
     [Fact]
-    public void A_first_look_that_fails_makes_it_unhealthy() => Assert.Equal(HealthState.Unhealthy, Look(false));
+    public void A_failed_first_probe_makes_a_node_unhealthy() => Assert.Equal(HealthState.Unhealthy, Look(false));
 
     [Fact]
-    public async Task Any_number_of_threads_may_use_it()
+    public async Task The_tracker_is_thread_safe()
     {
         await Parallel.ForAsync(0, 2000, TestContext.Current.CancellationToken, (i, _) =>
         {
@@ -42,14 +42,14 @@ public sealed class NodeHealthTrackerTests
     }
 
     [Fact]
-    public void Its_vote_has_the_ages_of_the_last_look_and_of_the_last_that_found_it_well()
+    public void A_vote_has_the_ages_of_the_last_probe_and_the_last_successful_probe()
     {
         _node.Record(Clinic.Look("G1", true, _time.GetTimestamp()));
         _time.Advance(TimeSpan.FromSeconds(2));
         _node.Record(Clinic.Look("G1", false, _time.GetTimestamp()));
         _time.Advance(TimeSpan.FromSeconds(0.5));
 
-        // The wall clock has no part in it.
+        // The ages do not depend on the wall clock.
         _time.SetUtcNow(DateTimeOffset.UnixEpoch);
         Assert.Equal(new HealthVote("G1", 500, 2500, false, false, false, 3, "gone"), _node.Vote());
     }
@@ -62,7 +62,7 @@ public sealed class NodeHealthTrackerTests
     [InlineData(NodeState.Stopped, true, false)]
     [InlineData(NodeState.Crashed, true, false)]
     [InlineData(null, true, false)]
-    public void Well_is_a_node_whose_agent_and_server_both_say_so(NodeState? agent, bool postgres, bool well) =>
+    public void A_probe_succeeds_only_if_both_agent_and_server_are_healthy(NodeState? agent, bool postgres, bool well) =>
         Assert.Equal(
             well, new NodeProbe("G1", 0, default, agent is { } state ? Clinic.Report("G1", state: state) : null, postgres, "").Success);
 

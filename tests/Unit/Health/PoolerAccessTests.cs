@@ -24,7 +24,7 @@ public sealed class PoolerAccessTests
     [InlineData("host shop app samehost md5", "")]
     [InlineData("host replication all all md5", "")]
     [InlineData($"host all all 10.0.0.9/32 reject; {Shop}", "")]
-    public void A_standby_passes_unless_it_surely_refuses_whom_the_primary_surely_lets_in(string primary, string standby) =>
+    public void A_standby_passes_unless_it_definitely_rejects_a_login_that_the_primary_accepts(string primary, string standby) =>
         Assert.Equal(CheckStatus.Passed, Assert.Single(Check(primary, standby)).Status);
 
     [Theory]
@@ -46,7 +46,7 @@ public sealed class PoolerAccessTests
     }
 
     [Fact]
-    public void A_pooler_beside_a_node_comes_from_the_host_of_that_node() =>
+    public void A_pooler_on_a_node_is_checked_with_the_address_of_that_node() =>
         Assert.Contains(
             "from 10.0.0.1 ", Assert.Single(Check(Shop, "host shop app 10.0.0.9/32 md5", beside: "pg01")).Evidence,
             StringComparison.Ordinal);
@@ -54,7 +54,7 @@ public sealed class PoolerAccessTests
     [Theory]
     [InlineData(null, Shop)]
     [InlineData(Shop, null)]
-    public void Nothing_is_said_of_a_file_that_could_not_be_read(string? primary, string? standby) => Assert.Empty(Check(primary, standby));
+    public void The_check_is_skipped_for_an_unreadable_file(string? primary, string? standby) => Assert.Empty(Check(primary, standby));
 
     private static IEnumerable<PreflightCheck> Check(string? primary, string? standby, string? beside = null) =>
         PoolerAccess.Check(CheckupTests.Sound with

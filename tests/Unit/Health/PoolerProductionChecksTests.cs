@@ -26,7 +26,7 @@ public sealed class PoolerProductionChecksTests
         c => c.Evidence.Contains("does not support prepared statements", StringComparison.Ordinal));
 
     [Fact]
-    public void Settings_that_an_older_keeper_does_not_report_never_pass() => Assert.Empty(
+    public void Checks_are_omitted_for_settings_that_an_older_controller_does_not_report() => Assert.Empty(
         PoolerProductionChecks.Run([Pooler("1.24.0", "transaction", 5000, 5, 200), Pooler("1.24.0", "transaction", null, null, null)]));
 
     private static PoolerInfo Pooler(string version, string mode, int? clients, int? idle, int? prepared) => new()

@@ -19,7 +19,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void Reads_are_spread_over_all_that_are_consistent()
+    public void Reads_are_spread_over_all_standbys_within_the_lag_limit()
     {
         var random = new Random(1);
         var seen = Enumerable.Range(0, 1000)
@@ -30,7 +30,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void A_consistent_standby_that_is_not_healthy_is_not_taken()
+    public void An_unhealthy_standby_is_not_chosen()
     {
         Assert.Equal("P", Choose(Within16, Primary, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy)).Name);
         Assert.Equal("P", Choose(Within16, Primary, Node("S1", NodeRole.Standby, 0, HealthState.Unknown)).Name);
@@ -39,7 +39,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void With_nobody_healthy_there_is_no_suitable_node_and_each_says_why()
+    public void Without_a_healthy_node_the_error_gives_a_reason_for_each_node()
     {
         var error = Refused(
             Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy));
@@ -48,11 +48,11 @@ public sealed class ReadRouterTests
         Assert.StartsWith("no node of cluster", Refused(Within16), StringComparison.Ordinal);
     }
 
-    // Its agent says that it crashed, or says nothing: no standby streams then.
+    // The primary has crashed or is unreachable, so no standby streams.
     [Theory]
     [InlineData(NodeRole.Primary, NodeState.Crashed)]
     [InlineData(NodeRole.Unknown, NodeState.Unreachable)]
-    public void While_the_primary_is_away_the_standbys_serve_that_are_within_the_limit(NodeRole role, NodeState state)
+    public void Standbys_within_the_lag_limit_serve_reads_while_the_primary_is_down(NodeRole role, NodeState state)
     {
         var away = Primary with { Health = HealthState.Unhealthy, Node = Primary.Node with { Role = role, State = state, Timeline = 1 } };
 
@@ -64,13 +64,13 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void A_primary_that_does_not_answer_here_does_not_keep_a_standby_that_streams_from_serving() =>
+    public void A_streaming_standby_serves_reads_while_the_primary_is_unhealthy() =>
         Assert.Equal("S1", Choose(Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0)).Name);
 
     [Theory]
     [InlineData(0, "S1")]
     [InlineData(1, "S2")]
-    public void The_number_drawn_decides(int drawn, string expected)
+    public void The_random_number_selects_among_suitable_standbys(int drawn, string expected)
     {
         var node = ReadRouter.Choose(
             "c", [Node("S1", NodeRole.Standby, 3), Primary, Node("S2", NodeRole.Standby, 4)], Within16,
@@ -81,7 +81,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void Only_an_inconsistent_node_is_healthy()
+    public void A_read_fails_when_every_standby_exceeds_the_lag_limit()
     {
         var error = Refused(Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 17));
         Assert.Contains("S1 is 17 bytes behind (limit 16)", error, StringComparison.Ordinal);
@@ -91,7 +91,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void The_primary_when_it_is_asked_for_and_nobody_else()
+    public void ForcePrimary_selects_only_a_single_healthy_primary()
     {
         var force = new ReadRequest { ForcePrimary = true };
         Assert.Equal("P", Choose(force, Node("S1", NodeRole.Standby, 0), Primary).Name);
@@ -105,7 +105,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void A_node_that_does_not_stream_or_had_too_many_errors_is_not_taken()
+    public void A_standby_that_does_not_stream_or_had_too_many_errors_is_not_chosen()
     {
         var quiet = Node("S1", NodeRole.Standby, 0);
         Assert.Equal("P", Choose(Within16, Primary, Quiet("S1", 0)).Name);
@@ -114,7 +114,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void A_node_that_does_not_stream_serves_what_it_has_when_a_position_is_asked_for()
+    public void A_standby_that_does_not_stream_serves_a_position_that_it_has_replayed()
     {
         var request = new ReadRequest { PastLsn = new Lsn(100) };
         var quiet = Quiet("S1", null, new Lsn(100));
@@ -123,12 +123,12 @@ public sealed class ReadRouterTests
             "S1 is not streaming and has not replayed 0/64 (replay position 0/63)",
             Refused(request, Primary with { Health = HealthState.Unhealthy }, Quiet("S1", 0, new Lsn(99))), StringComparison.Ordinal);
 
-        // The primary was promoted without it: what it has there is not what was written there.
+        // The standby is on an older timeline, so its WAL at that position may differ from the primary's.
         Assert.Equal("P", Choose(request, Primary with { Node = Primary.Node with { Timeline = 2 } }, quiet).Name);
     }
 
     [Fact]
-    public void A_node_out_of_service_is_not_read_from_unless_it_is_the_primary_that_was_asked_for()
+    public void A_node_out_of_service_serves_reads_only_with_ForcePrimary()
     {
         ReadCandidate Suspended(ReadCandidate node) =>
             node with { Node = node.Node with { Suspended = "suspended by ann@db: a new disk" } };
@@ -142,7 +142,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void Every_limit_given_has_to_hold()
+    public void A_standby_must_meet_every_requested_limit()
     {
         var request = new ReadRequest { MaxLagBytes = 16, MaxLag = TimeSpan.FromSeconds(2), PastLsn = new Lsn(100) };
         Assert.Equal("S1", Choose(request, Node("S1", NodeRole.Standby, 16, seconds: 2, replayed: new Lsn(100))).Name);

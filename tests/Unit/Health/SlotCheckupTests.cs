@@ -10,7 +10,7 @@ public sealed class SlotCheckupTests
     private static readonly ReplicationSlot Reports = new("reports", true, false, false) { RestartLsn = new Lsn(16 << 20) };
 
     [Fact]
-    public void A_slot_that_nobody_reads_on_a_standby_is_named_with_what_it_keeps_and_how_to_drop_it()
+    public void An_inactive_slot_on_a_standby_is_reported_with_its_retained_WAL_and_a_remedy()
     {
         var check = Assert.Single(
             SlotCheckup.Run(View("pg02", s => s with { Lsn = new Lsn(96 << 20), Slots = [Reports] })),
@@ -49,7 +49,7 @@ public sealed class SlotCheckupTests
     }
 
     [Fact]
-    public void The_copy_of_a_declared_slot_is_not_taken_for_a_forgotten_one()
+    public void The_copy_of_a_declared_slot_is_not_reported_as_abandoned()
     {
         var view = View("pg02", s => s with { Slots = [Reports with { Logical = false }] });
         Assert.Contains(SlotCheckup.Run(view), c => c.Status == CheckStatus.Warning);

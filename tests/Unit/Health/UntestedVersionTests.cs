@@ -32,7 +32,7 @@ public sealed class UntestedVersionTests
 
     [Theory]
     [MemberData(nameof(Versions))]
-    public async Task The_agent_logs_it_once(string? version, bool warns)
+    public async Task The_agent_logs_an_untested_version_once(string? version, bool warns)
     {
         var (server, log) = (ServerSubstitute.Create(), new RecordingLogger<UntestedVersionTests>());
         var status = new PostgresStatus { Role = NodeRole.Primary, State = NodeState.Running, ServerVersion = version };

@@ -6,7 +6,7 @@ namespace PgCluster.Tests.Unit.Health;
 public sealed class WalEndTests
 {
     [Fact]
-    public void A_standbys_lag_is_counted_from_where_the_primary_writes()
+    public void Lag_is_measured_from_the_write_position_of_the_primary()
     {
         var end = WalEnd.Of([Primary(100), Standby(90, NodeState.Running)], new LastLeader("p", 1, "t", new Lsn(300)));
 
@@ -17,7 +17,7 @@ public sealed class WalEndTests
     }
 
     [Fact]
-    public void Two_primaries_leave_it_open_who_is_behind()
+    public void Lag_is_unknown_with_two_primaries()
     {
         var end = WalEnd.Of([Primary(100), Primary(200)], null);
 
@@ -26,7 +26,7 @@ public sealed class WalEndTests
     }
 
     [Fact]
-    public void Without_a_primary_it_is_counted_from_the_leaders_last_word_or_from_what_a_standby_has_received_since()
+    public void Without_a_primary_lag_is_measured_from_the_furthest_recorded_or_received_position()
     {
         PostgresStatus[] standbys = [Standby(90), Standby(100)];
         Assert.Equal(30, WalEnd.Of(standbys, new LastLeader("p", 1, "t", new Lsn(120))).BytesBehind(Standby(90)));
@@ -47,7 +47,7 @@ public sealed class WalEndTests
     }
 
     [Fact]
-    public void A_position_on_an_older_timeline_says_nothing_about_the_newest()
+    public void A_position_on_an_older_timeline_is_ignored()
     {
         var end = WalEnd.Of([Standby(100) with { Timeline = 2 }, Standby(500)], new LastLeader("p", 1, "t", new Lsn(400)));
 

@@ -11,7 +11,7 @@ public sealed class HandedStateTests
     private static readonly DateTimeOffset At = new(2026, 11, 22, 12, 0, 0, TimeSpan.Zero);
 
     [Fact]
-    public void What_a_daemon_knew_is_what_its_successor_reads()
+    public void The_transferred_state_round_trips()
     {
         var lease = new PauseLease { Id = "op1", Pooler = "pg01", Holder = "ann", CreatedAt = At, ExpiresAt = At.AddSeconds(25) };
         var memory = new NodeMemory(false, true, false, null, 17, 0) { SeenTerm = "term" };
@@ -41,7 +41,7 @@ public sealed class HandedStateTests
     }
 
     [Fact]
-    public void One_of_a_form_that_is_not_known_here_is_refused_with_both_versions()
+    public void An_unsupported_missing_or_malformed_state_is_refused()
     {
         var known = TransferredState.Empty.ToSnapshot();
         var newer = Assert.Throws<HandoffRefusedException>(() => TransferredState.Read(known with { Version = known.Version + 1 }, "9.0"));

@@ -15,7 +15,7 @@ public sealed class JournalTests
     [InlineData("", false, "Text")]
     [InlineData("text", true, "Text")]
     [InlineData("JSON", false, "Json")]
-    public void The_format_is_JSON_off_a_terminal_unless_chosen(string? chosen, bool isRedirected, string format) =>
+    public void The_format_defaults_to_JSON_when_output_is_redirected(string? chosen, bool isRedirected, string format) =>
         Assert.Equal(format, LogFormats.Choose(chosen, isRedirected).ToString());
 
     [Fact]

@@ -14,7 +14,7 @@ public sealed class ClusterBlueprintTests
     [InlineData(3, 3)]
     [InlineData(4, 3)]
     [InlineData(6, 5)]
-    public void Etcd_has_an_odd_number_of_members_and_every_node_a_pooler(int nodes, int members)
+    public void Etcd_has_an_odd_number_of_members_and_every_node_has_a_pooler(int nodes, int members)
     {
         var config = Load(nodes, n => $"10.0.0.{n}");
         var hosts = config.Nodes.Select(node => new HostRoles(config, node.Name)).ToList();

@@ -47,7 +47,7 @@ public sealed class HostRuleTests
     }
 
     [Fact]
-    public void A_new_host_gets_the_rules_of_another_in_the_same_place_and_takes_only_those_with_it()
+    public void HBA_rules_are_copied_in_place_for_a_new_host_and_only_the_copies_are_removed()
     {
         const string Rules = "host  shop app 10.0.0.1/32 md5\nhost crm all 10.0.0.4/32 md5\nhost all all all reject\n";
         var added = HbaEdit.AddLike(Rules, "10.0.0.1", "10.0.0.4")!;
@@ -61,7 +61,7 @@ public sealed class HostRuleTests
     [InlineData(1, 4, "256MB", "256MB")]
     [InlineData(24, 100, "6144MB", "5120MB")]
     [InlineData(512, 8000, "131072MB", "16384MB")]
-    public void Memory_and_WAL_follow_the_host(long memory, long disk, string buffers, string wal)
+    public void Memory_and_WAL_settings_scale_with_the_host(long memory, long disk, string buffers, string wal)
     {
         var settings = ServerSizing.For(memory << 30, disk << 30);
 
@@ -78,7 +78,7 @@ public sealed class HostRuleTests
     [InlineData(CredentialRole.Proxy, "/proxies/me", "read write")]
     [InlineData(CredentialRole.Proxy, "/master", "read")]
     [InlineData(CredentialRole.Operator, "/settings", "write")]
-    public void A_role_writes_only_the_keys_of_its_job(CredentialRole role, string key, string access) =>
+    public void A_role_can_write_only_the_etcd_keys_that_it_needs(CredentialRole role, string key, string access) =>
         Assert.Equal(access, string.Join(' ',
         from grant in StoreAccess.Grants("/shop", "me", role)
         let order = string.CompareOrdinal("/shop" + key, grant.Key)
@@ -102,7 +102,7 @@ public sealed class HostRuleTests
     [InlineData("", true)]
     [InlineData("; a note\n", true)]
     [InlineData("server_lifetime = 60\n", false)]
-    public void A_template_with_a_setting_of_an_administrator_is_theirs(string added, bool isGenerated)
+    public void A_template_with_an_added_setting_does_not_count_as_generated(string added, bool isGenerated)
     {
         var host = new HostRoles(Documents.Of(3).Config, "pg1");
 

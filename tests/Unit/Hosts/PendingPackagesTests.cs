@@ -11,6 +11,6 @@ public sealed class PendingPackagesTests
     [InlineData("NewExtensions", "pg01", CheckStatus.Warning)]
     [InlineData("NewPrograms", "pg02", CheckStatus.Failed)]
     [InlineData("UpgradeSpace", "pg01", CheckStatus.Failed)]
-    public void Only_what_the_installation_can_supply_is_excused(string name, string node, CheckStatus status) =>
+    public void A_failure_becomes_a_warning_only_if_the_pending_installation_fixes_it(string name, string node, CheckStatus status) =>
         Assert.Equal(status, PendingPackages.Excuse([new(name, CheckStatus.Failed, "missing") { Node = node }], ["pg01"]).Single().Status);
 }

@@ -48,7 +48,7 @@ public sealed class ServerPackagesTests
     [InlineData("", true)]
     [InlineData("/usr/lib/postgresql/15/bin", true)]
     [InlineData("/opt/pg15/bin", false)]
-    public void Other_programs_are_left_to_the_administrator(string directory, bool arePackaged) =>
+    public void A_custom_bin_directory_does_not_count_as_packaged(string directory, bool arePackaged) =>
         Assert.Equal(arePackaged, ServerPackages.AreUsedBy(new() { BinDirectory = directory }));
 
     [Fact]

@@ -27,6 +27,6 @@ public sealed class SshTargetTests
     [InlineData("pg01, pg02")]
     [InlineData("-v")]
     [InlineData("a=-v@pg01")]
-    public void Anything_else_is_refused(string text) =>
+    public void An_invalid_target_is_refused(string text) =>
         Assert.Equal(Reason.InvalidArgument, Assert.Throws<PgClusterException>(() => SshTarget.Parse(text)).Reason);
 }

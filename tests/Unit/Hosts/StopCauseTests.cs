@@ -10,6 +10,6 @@ public sealed class StopCauseTests
     [InlineData("412 pgcluster-supervise.service restart running\n413 pgbouncer.service stop running\n", StopCause.AgentOnly)]
     [InlineData("412 pgcluster-supervise.service stop running\n", StopCause.UnitStop)]
     [InlineData("98  shutdown.target              start waiting\n412 pgcluster-supervise.service stop  running\n", StopCause.HostShutdown)]
-    internal void The_agents_own_job_decides(string jobs, StopCause expected) =>
+    internal void The_stop_cause_is_derived_from_the_systemd_job_of_the_agent(string jobs, StopCause expected) =>
         Assert.Equal(expected, StopCauses.Parse(jobs, "pgcluster-supervise.service"));
 }

@@ -13,14 +13,15 @@ public sealed class ClusterPolicyTests
     [InlineData("recorded", null, "recorded")] // a failover
     [InlineData("recorded", "file", "recorded")] // a restart of the leader's agent after that failover
     [InlineData("recorded", "recorded", "file")] // an edit on the leader
-    public void A_new_term_adopts_only_an_edit(string? recorded, string? previousFile, string expected) =>
+    public void A_new_term_adopts_the_policy_of_the_file_only_if_it_was_edited_or_none_is_recorded(
+        string? recorded, string? previousFile, string expected) =>
         Assert.Equal(expected, PolicyRule.ForNewTerm(Policy(recorded), Policy("file")!, Policy(previousFile))[Option]);
 
     [Theory]
     [InlineData("file", "file")]
     [InlineData("recorded", "recorded")]
     [InlineData(null, "recorded")]
-    public void Agreement_needs_the_file_of_every_node(string? third, string expected) =>
+    public void The_policy_changes_when_the_files_of_all_nodes_agree(string? third, string expected) =>
         Assert.Equal(expected, PolicyRule.AfterAgreement(Policy("recorded")!, Policy("file")!, [Policy("file"), Policy(third)])[Option]);
 
     [Fact]

@@ -9,7 +9,7 @@ public sealed class CrashRuleTests
     private static readonly SynchronousPolicyRecord Policy = SynchronousPolicyRecord.Parse("pg01", 1, "FIRST 1 (pg02, pg03)");
 
     [Theory]
-    // By default it hands over when a synchronous standby has every commit.
+    // By default, the leadership is released when a synchronous standby has every commit.
     [InlineData(CrashPolicy.Automatic, true, 2, true)]
     // The standby that does not stream may have the last commit, and could not vote.
     [InlineData(CrashPolicy.Automatic, true, 1, false)]
@@ -18,7 +18,8 @@ public sealed class CrashRuleTests
     [InlineData(CrashPolicy.Failover, true, 0, true)]
     [InlineData(CrashPolicy.Failover, false, 0, true)]
     [InlineData(CrashPolicy.Restart, true, 2, false)]
-    internal void Hands_over_or_restarts(CrashPolicy crash, bool synchronous, int standbys, bool expected)
+    internal void The_crash_policy_and_the_standbys_decide_between_failover_and_restart(
+        CrashPolicy crash, bool synchronous, int standbys, bool expected)
     {
         var config = Config() with { Failover = new FailoverConfig { PrimaryCrash = crash } };
         var last = new PostgresStatus
@@ -49,7 +50,7 @@ public sealed class CrashRuleTests
     }
 
     [Fact]
-    public void An_agent_that_has_not_seen_it_serve_goes_by_the_record()
+    public void An_agent_without_an_earlier_probe_decides_by_the_recorded_policy()
     {
         Assert.True(CrashRule.ReleasesLeadership(Config(), Config().Nodes[0], Policy, null, []));
         Assert.False(CrashRule.ReleasesLeadership(Config(), Config().Nodes[0], null, null, []));
@@ -59,7 +60,7 @@ public sealed class CrashRuleTests
     [InlineData(new[] { 0, 5, 10 }, true)]
     [InlineData(new[] { 0, 5 }, false)]
     [InlineData(new[] { 0, 5, 600 }, false)]
-    public void A_server_that_crashes_again_and_again_is_not_restarted_for_ever(int[] secondsAgo, bool expected)
+    public void Repeated_crashes_release_the_leadership(int[] secondsAgo, bool expected)
     {
         var config = Config() with { Failover = new FailoverConfig { PrimaryCrash = CrashPolicy.Restart } };
         var restarts = secondsAgo.Select(s => TimeSpan.FromSeconds(s)).ToArray();
@@ -69,7 +70,7 @@ public sealed class CrashRuleTests
     }
 
     [Fact]
-    public void Where_nobody_else_may_lead_it_never_hands_over_and_nothing_stops_it()
+    public void The_leadership_is_kept_when_no_other_node_may_be_promoted()
     {
         var failover = new FailoverConfig { PrimaryCrash = CrashPolicy.Failover };
         ClusterConfig[] alone =

@@ -57,7 +57,7 @@ public sealed class FailoverTimeTests
     }
 
     [Fact]
-    public void The_record_keeps_only_the_silences_that_can_still_matter()
+    public void The_record_keeps_only_the_silences_that_can_affect_the_failover_time()
     {
         var (expired, alarm, longer, shorter, added) = (Silence(9, 200), Silence(1, 5, true), Silence(3, 4), Silence(1, 3), Silence(2, 0));
 

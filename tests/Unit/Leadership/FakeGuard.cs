@@ -7,12 +7,12 @@ internal sealed class FakeGuard(TimeProvider time) : ISoftwareWatchdog
 {
     private readonly long _began = time.GetTimestamp();
 
-    /// <summary>Since the test's begin; null when disarmed.</summary>
+    /// <summary>Relative to the start of the test; null when disarmed.</summary>
     public TimeSpan? Deadline { get; set; }
 
     public int Ensured { get; private set; }
 
-    /// <summary>What seeing to it that the guard runs comes to.</summary>
+    /// <summary>The behavior of EnsureAsync.</summary>
     public Func<CancellationToken, Task> Start { get; set; } = _ => Task.CompletedTask;
 
     public bool IsArmed => Deadline is not null;
@@ -21,7 +21,7 @@ internal sealed class FakeGuard(TimeProvider time) : ISoftwareWatchdog
 
     public bool CanFreeze => true;
 
-    /// <summary>Since the test's begin; null when there is none.</summary>
+    /// <summary>Relative to the start of the test; null when unset.</summary>
     public TimeSpan? FreezeDeadline { get; private set; }
 
     public Task EnsureAsync(CancellationToken cancellationToken)

@@ -3,22 +3,21 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Leadership;
 
-/// <summary>A store in memory, as far as a leader's lease needs one.</summary>
+/// <summary>An in-memory store with the operations that the leader lease needs.</summary>
 internal sealed class FakeLeaderStore(TimeProvider time) : IClusterStore
 {
     private readonly Dictionary<string, StoreEntry> _entries = [];
     private readonly Dictionary<string, IStoreLease?> _leases = [];
 
-    /// <summary>Called before a transaction is looked at.</summary>
+    /// <summary>Called before a transaction is evaluated.</summary>
     public Action OnCommit { get; set; } = () => { };
 
-    /// <summary>True while no transaction is done.</summary>
+    /// <summary>Makes transactions fail without effect.</summary>
     public bool FailsCommits { get; set; }
 
-    /// <summary>True when the answer to a transaction is lost after it was done.</summary>
+    /// <summary>Makes transactions take effect but lose their response.</summary>
     public bool LosesAnswers { get; set; }
 
-    /// <summary>Who holds the cluster's lock.</summary>
     public StoreLockState? Lock { get; set; }
 
     public long Revision { get; private set; }
@@ -31,7 +30,7 @@ internal sealed class FakeLeaderStore(TimeProvider time) : IClusterStore
 
     public StoreEntry? Entry(string key) => _entries.GetValueOrDefault(key);
 
-    /// <summary>What another client writes.</summary>
+    /// <summary>Writes a key as another client would.</summary>
     public void Put(string key, string value)
     {
         _entries[key] = new StoreEntry(key, value, Revision + 1, ++Revision, 1);

@@ -15,7 +15,7 @@ public sealed class LastLeaderTests
     [Theory]
     [InlineData(100UL, true)]
     [InlineData(99UL, false)]
-    public void A_promotion_keeps_the_replicated_position_unless_it_gives_that_WAL_up(ulong fork, bool isKept)
+    public void A_promotion_keeps_the_replicated_position_unless_it_forks_before_it(ulong fork, bool isKept)
     {
         var promoted = LastLeader.Promoted("pg02", 2, new(fork), new("pg01", 1, "t") { Replicated = new(100) });
 

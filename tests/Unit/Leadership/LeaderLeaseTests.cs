@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Unit.Leadership;
 
 public sealed class LeaderLeaseTests : IAsyncDisposable
 {
-    // Stops after 1.8 s, is killed after 2.1 s; the keeper looks every 100 ms.
+    // The server is stopped after 1.8 s and killed after 2.1 s. The lease is checked every 100 ms.
     private static readonly LeaderTiming Timing = new(TimeSpan.FromSeconds(2.4));
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(100);
 
@@ -53,7 +53,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Without_a_renewal_it_ends_in_time_for_a_polite_stop_and_once()
+    public async Task An_unrenewed_lease_is_lost_in_time_for_a_clean_shutdown()
     {
         await TakeAsync();
         await PassAsync(17);
@@ -70,7 +70,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task While_renewals_come_it_stays_and_the_deadline_goes_with_them()
+    public async Task Renewals_keep_the_lease_and_advance_the_watchdog_deadline()
     {
         await TakeAsync();
         for (var i = 0; i < 100; i++)
@@ -91,9 +91,9 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Renewals_without_beats_do_not_keep_it()
+    public async Task Renewals_without_heartbeats_do_not_keep_the_lease()
     {
-        // The store still renews leases when it cannot write any more, and the others count from what they see written.
+        // etcd renews leases even when it cannot write, but the other nodes count from the last written heartbeat.
         await TakeAsync();
         _store.FailsCommits = true;
         for (var i = 0; i < 18; i++)
@@ -109,7 +109,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_guard_that_is_gone_and_cannot_be_started_again_ends_it_like_a_lost_lease()
+    public async Task The_lease_is_lost_if_the_watchdog_cannot_be_restarted()
     {
         await TakeAsync();
         _guard.Start = _ => Task.FromException(new PgClusterException(Reason.MissingProgram, "the guard did not start"));
@@ -124,7 +124,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_guard_that_takes_longer_than_a_lease_to_start_costs_no_beat()
+    public async Task A_slow_watchdog_start_does_not_delay_heartbeats()
     {
         await TakeAsync();
         _guard.Start = cancel => Task.Delay(Timeout.Infinite, cancel);
@@ -135,7 +135,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task It_is_lost_at_the_first_beat_that_another_term_refuses()
+    public async Task The_lease_is_lost_when_another_term_has_written_the_heartbeat()
     {
         await TakeAsync();
         _store.Put(StoreKeys.LeaderHeartbeat, new LeaderHeartbeat("another", 2.4).ToJson());
@@ -146,9 +146,9 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task One_that_yields_is_not_lost_by_the_beat_of_its_successor()
+    public async Task A_yielding_leader_ignores_the_heartbeat_of_its_successor()
     {
-        // Its server is a standby of that one by then, and must not be stopped.
+        // By then its server is a standby of the successor and must not be stopped.
         await TakeAsync();
         Assert.True(await _leaderLease.YieldAsync("op", null, Cancel));
         _store.Put(StoreKeys.LeaderHeartbeat, new LeaderHeartbeat("another", 2.4).ToJson());
@@ -158,7 +158,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_beats_of_this_nodes_next_agent_relieve_the_one_that_waits_for_it()
+    public async Task A_heartbeat_of_the_successor_agent_ends_the_wait_for_it()
     {
         Assert.True(_leaderLease.RenewUntilReplacedAsync().IsCompleted);
         await TakeAsync();
@@ -174,7 +174,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_next_agent_that_does_not_come_is_waited_for_no_longer_than_a_lease()
+    public async Task The_wait_for_a_successor_agent_ends_after_one_lease()
     {
         await TakeAsync();
         _leaderLease.ExpectSuccessor();
@@ -185,7 +185,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task While_the_store_is_away_nobody_can_relieve_it_and_it_goes_on_for_as_long()
+    public async Task A_handoff_waits_and_the_lease_is_kept_while_etcd_is_unavailable()
     {
         Assert.True(_leaderLease.CanHandOff);
         _leaderLease.RequestConfirmation = (_, _, _) => Task.FromResult(true);
@@ -210,7 +210,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_word_of_all_others_counts_like_a_renewal_from_the_moment_of_asking()
+    public async Task Confirmation_by_all_other_agents_counts_as_a_renewal()
     {
         var asked = 0;
         _leaderLease.RequestConfirmation = (_, _, _) => Task.FromResult(++asked > 0);
@@ -257,7 +257,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Without_the_word_of_one_of_them_it_ends_as_it_would_have()
+    public async Task The_lease_expires_normally_without_confirmation()
     {
         _leaderLease.RequestConfirmation = (_, _, _) => Task.FromResult(false);
         await TakeAsync();
@@ -269,18 +269,18 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_process_that_was_frozen_does_not_count_on_what_it_held()
+    public async Task A_process_frozen_for_a_whole_lease_does_not_hold_it()
     {
         await TakeAsync();
         _time.Advance(Timing.TimeToLive);
 
-        // Whether or not its keeper has run by now.
+        // This does not depend on whether the renewal loop has run yet.
         Assert.False(_leaderLease.IsHeld);
         Assert.True(_leaderLease.Token.IsCancellationRequested);
     }
 
     [Fact]
-    public async Task The_guard_is_armed_before_the_key_is_written()
+    public async Task The_watchdog_is_armed_before_the_key_is_written()
     {
         TimeSpan? atCommit = null;
         _store.OnCommit = () => atCommit = _guard.Deadline;
@@ -294,9 +294,9 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_deadline_of_a_term_before_stays_until_the_new_key_is_written()
+    public async Task The_deadline_of_the_previous_term_stays_until_the_new_key_is_written()
     {
-        // The server may be running under that term, and its key ends when it ends.
+        // The server may still run under the previous term, whose key has not been extended.
         _guard.Arm(TimeSpan.FromSeconds(1));
         TimeSpan? atCommit = null;
         _store.OnCommit = () => atCommit = _guard.Deadline;
@@ -310,7 +310,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_take_that_is_refused_changes_nothing(bool armed)
+    public async Task A_refused_acquisition_changes_nothing(bool armed)
     {
         _store.Put(StoreKeys.Leader, "another");
         if (armed)
@@ -327,7 +327,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_lease_that_was_asked_for_early_counts_from_then_and_is_kept()
+    public async Task An_early_lease_is_used_and_counts_from_its_request()
     {
         await using (var early = _leaderLease.RequestEarly(Cancel))
         {
@@ -340,7 +340,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_early_lease_that_no_take_followed_is_given_back()
+    public async Task An_unused_early_lease_is_revoked()
     {
         await _leaderLease.RequestEarly(Cancel).DisposeAsync();
 
@@ -348,7 +348,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_early_lease_that_was_not_granted_is_asked_for_again()
+    public async Task A_failed_early_lease_is_requested_again()
     {
         await using var early = new EarlyLease(Task.FromException<IStoreLease>(new PgClusterException(Reason.StoreUnavailable, "away")));
 
@@ -357,9 +357,9 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_take_in_doubt_leaves_the_key_and_the_guard_to_run_out()
+    public async Task An_acquisition_with_an_unknown_outcome_lets_the_key_and_the_watchdog_expire()
     {
-        // Taken away, the key would let another node lead at once, while this one's server may be running.
+        // Deleting the key would let another node become the leader while this server may be running.
         _store.LosesAnswers = true;
 
         await Assert.ThrowsAsync<PgClusterException>(
@@ -389,7 +389,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task It_yields_and_takes_that_back()
+    public async Task A_yield_is_recorded_and_can_be_withdrawn()
     {
         await TakeAsync();
 
@@ -402,7 +402,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_guard_is_disarmed_only_once_the_others_were_told()
+    public async Task The_watchdog_is_disarmed_only_after_that_is_recorded_in_etcd()
     {
         await TakeAsync();
         _leaderLease.Enforced = false;
@@ -417,7 +417,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_guard_stays_armed_when_the_others_could_not_be_told()
+    public async Task The_watchdog_stays_armed_if_the_etcd_write_is_refused()
     {
         await TakeAsync();
         _leaderLease.Enforced = false;
@@ -429,7 +429,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_guard_is_armed_before_the_others_are_told_that_it_is()
+    public async Task The_watchdog_is_armed_before_that_is_recorded_in_etcd()
     {
         _leaderLease.Enforced = false;
         await TakeAsync();
@@ -446,7 +446,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Release_says_why_and_deletes_the_key_in_one_transaction()
+    public async Task Release_records_the_reason_and_deletes_the_key_in_one_transaction()
     {
         await TakeAsync();
 
@@ -462,7 +462,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Dispose_leaves_key_and_guard()
+    public async Task Dispose_keeps_the_key_and_the_watchdog_deadline()
     {
         await TakeAsync();
 

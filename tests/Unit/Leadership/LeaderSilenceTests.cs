@@ -20,7 +20,7 @@ public sealed class LeaderSilenceTests
     }
 
     [Fact]
-    public void It_counts_from_the_first_sight_of_the_latest_beat()
+    public void Silence_counts_from_when_the_latest_heartbeat_was_first_seen()
     {
         Assert.Equal(Timing.TimeToLive, Over(Beat(5)));
         _time.Advance(TimeSpan.FromSeconds(4));
@@ -36,7 +36,7 @@ public sealed class LeaderSilenceTests
     }
 
     [Fact]
-    public void A_beat_that_was_read_before_a_later_one_was_heard_of_is_no_silence()
+    public void A_superseded_heartbeat_does_not_count_as_silence()
     {
         _silence.Heard(5);
         _time.Advance(TimeSpan.FromSeconds(20));
@@ -49,7 +49,7 @@ public sealed class LeaderSilenceTests
     }
 
     [Fact]
-    public void It_goes_by_the_lease_of_the_leader_and_not_by_its_own()
+    public void Silence_is_measured_against_the_TTL_of_the_leader()
     {
         Over(Beat(5, ttl: 60));
         _time.Advance(TimeSpan.FromSeconds(50));
@@ -67,7 +67,7 @@ public sealed class LeaderSilenceTests
 
     [Theory]
     [MemberData(nameof(Uncountable))]
-    public void Where_silence_proves_nothing_there_is_none(string why, string? beats, bool unguarded, string last)
+    public void No_expiry_is_computed_when_missing_heartbeats_prove_nothing(string why, string? beats, bool unguarded, string last)
     {
         var beat = beats is null ? null : Beat(5, beats);
         var said = Last with { Term = last, Unguarded = unguarded };

@@ -20,9 +20,9 @@ public sealed class LeaderTimingTests
     [InlineData(3)]
     [InlineData(10)]
     [InlineData(600)]
-    public void A_clock_that_runs_a_twentieth_too_slow_still_kills_in_time(double ttl)
+    public void The_server_is_killed_in_time_with_a_clock_that_is_five_percent_slow(double ttl)
     {
-        // What this node takes for KillAfter lasts that much longer by the store's clock.
+        // KillAfter on the slow clock lasts this long on etcd's clock.
         var byTheStore = new LeaderTiming(TimeSpan.FromSeconds(ttl)).KillAfter * 1.05;
 
         Assert.True(byTheStore < TimeSpan.FromSeconds(ttl), $"{byTheStore} of {ttl} s");

@@ -16,7 +16,7 @@ public sealed class PrimaryStartRuleTests
     // A restore by hand ends on a new timeline.
     [InlineData("pg01", 1, 900, true)]
     [InlineData("pg02", 1, 900, true)]
-    public void The_wal_must_reach_what_the_server_had_flushed(string leader, int timeline, ulong flushed, bool starts) =>
+    public void The_WAL_must_reach_the_recorded_flush_position(string leader, int timeline, ulong flushed, bool starts) =>
         Assert.Equal(starts, Objection(new LastLeader(leader, timeline, "t") { Flushed = new Lsn(flushed) }) is null);
 
     [Theory]
@@ -24,7 +24,7 @@ public sealed class PrimaryStartRuleTests
     [InlineData(2, 501, null, false)]
     [InlineData(3, 200, null, false)]
     [InlineData(1, 900, null, true)]
-    // That node led on a timeline of the same number, and was replaced.
+    // That node was the leader on a timeline with the same number, and was replaced.
     [InlineData(2, 900, 2, true)]
     public void No_other_node_may_be_ahead(int timeline, ulong lsn, int? replaced, bool starts)
     {
@@ -35,7 +35,7 @@ public sealed class PrimaryStartRuleTests
     }
 
     [Fact]
-    public void A_new_term_of_the_same_server_keeps_what_is_on_record()
+    public void A_new_term_of_the_same_server_keeps_the_recorded_positions()
     {
         var before = new LastLeader("pg01", 2, "t", new Lsn(600), Left: "it crashed") { Flushed = new Lsn(500), ReplacedTimeline = 1 };
 

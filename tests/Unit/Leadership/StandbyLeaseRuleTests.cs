@@ -32,7 +32,7 @@ public sealed class StandbyLeaseRuleTests
     [InlineData(1)]
     [InlineData(1.5)]
     [InlineData(30)]
-    public void The_server_is_frozen_before_a_revocation_even_if_the_clocks_differ_by_a_twentieth(double seconds)
+    public void The_server_is_frozen_before_a_revocation_even_if_the_clocks_differ_by_five_percent(double seconds)
     {
         var timing = new StandbyLeaseTiming(TimeSpan.FromSeconds(seconds));
 

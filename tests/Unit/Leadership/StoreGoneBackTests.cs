@@ -30,7 +30,7 @@ public sealed class StoreGoneBackTests
     [InlineData(NodeRole.Standby, NodeState.NotStreaming, true)]
     [InlineData(NodeRole.Primary, NodeState.Crashed, true)]
     [InlineData(NodeRole.Standby, NodeState.Starting, false)]
-    public void A_primary_starts_only_when_every_node_has_told_its_position(NodeRole role, NodeState state, bool starts)
+    public void A_primary_starts_only_when_every_node_has_reported_its_position(NodeRole role, NodeState state, bool starts)
     {
         var config = new ClusterConfig { Name = "c", Nodes = [Node("pg01"), Node("pg02")] };
         var answer = new NodeReport("pg02", new() { Role = role, State = state }, "1", DateTimeOffset.UnixEpoch);

@@ -2,7 +2,7 @@ using PgCluster.Adapters.Guard;
 
 namespace PgCluster.Tests.Unit.Leadership;
 
-/// <summary>A lease of ten seconds: killed after 9.5, and reset, where nobody was there to do so, at 10 and not before 9.5.</summary>
+/// <summary>With a 10 s lease, the server is killed at 9.5 s. If that fails, the device resets the host between 9.5 s and 10 s.</summary>
 public sealed class WatchdogFeedTests : IDisposable
 {
     private readonly string _path = Path.Combine(Path.GetTempPath(), $"pgcluster-watchdog-{Guid.NewGuid():n}");
@@ -28,7 +28,7 @@ public sealed class WatchdogFeedTests : IDisposable
     }
 
     [Fact]
-    public void That_it_can_be_used_is_known_before_anybody_leads()
+    public void The_device_is_tested_before_a_deadline_is_set()
     {
         _keeper.Turn(_file, At(0));
 
@@ -37,7 +37,7 @@ public sealed class WatchdogFeedTests : IDisposable
     }
 
     [Fact]
-    public void It_is_fed_only_as_long_as_a_reset_comes_before_somebody_else_may_lead()
+    public void Feeding_stops_in_time_for_a_reset_before_the_lease_expires()
     {
         _keeper.Turn(_file, At(0));
         _file.Deadline = At(9.5);
@@ -52,14 +52,14 @@ public sealed class WatchdogFeedTests : IDisposable
 
         Assert.InRange(last!.Value + 2, 9.5, 10);
 
-        // Killed in time: nothing is left to reset.
+        // The server was killed in time, so no reset is needed.
         _file.Deadline = 0;
         _keeper.Turn(_file, At(9.6));
         Assert.Equal(["close"], _device.Calls);
     }
 
     [Fact]
-    public void A_renewal_keeps_the_machine_running()
+    public void The_device_is_fed_while_the_deadline_is_renewed()
     {
         for (var at = 0.0; at < 60; at += 0.2)
         {
@@ -71,7 +71,7 @@ public sealed class WatchdogFeedTests : IDisposable
     }
 
     [Fact]
-    public void A_device_that_is_not_there_or_too_slow_is_said_and_not_tried_again()
+    public void An_unusable_device_is_logged_and_not_retried()
     {
         _device.Timeout = TimeSpan.FromSeconds(7);
         _keeper.Turn(_file, At(0));
@@ -85,7 +85,7 @@ public sealed class WatchdogFeedTests : IDisposable
     }
 
     [Fact]
-    public void Off_touches_nothing_and_turning_it_off_lets_go()
+    public void Disabling_the_watchdog_closes_the_device_and_leaves_it_unused()
     {
         _file.Deadline = At(9.5);
         _keeper.Turn(_file, At(0));
@@ -101,7 +101,7 @@ public sealed class WatchdogFeedTests : IDisposable
     [Theory]
     [InlineData("/nowhere/watchdog", "watchdog")]
     [InlineData("/dev/null", "could not set the timeout")]
-    public void What_is_no_watchdog_is_refused(string path, string said)
+    public void A_path_that_is_not_a_watchdog_device_is_refused(string path, string said)
     {
         var error = Assert.ThrowsAny<IOException>(() => new LinuxWatchdog().Open(path, TimeSpan.FromSeconds(2)));
         Assert.Contains(said, error.Message, StringComparison.Ordinal);

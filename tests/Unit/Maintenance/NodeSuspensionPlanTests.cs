@@ -40,7 +40,7 @@ public sealed class NodeSuspensionPlanTests
 
     [Theory]
     [MemberData(nameof(Plans))]
-    public void What_it_takes(string what, NodeSuspensionRequest request, SynchronousMode mode, string[] steps)
+    public void Each_request_has_the_expected_steps(string what, NodeSuspensionRequest request, SynchronousMode mode, string[] steps)
     {
         var plan = Assess(SampleView.Sound(), request, mode);
 
@@ -88,7 +88,7 @@ public sealed class NodeSuspensionPlanTests
 
     [Theory]
     [MemberData(nameof(Policies))]
-    internal void A_node_that_the_policy_needs_stays_unless_forced(
+    internal void Suspending_a_node_that_commits_depend_on_requires_Force(
         string what, Func<ClusterView, ClusterView> change, string node, SynchronousMode mode, int standbys, bool may)
     {
         var request = Request with { Node = node, Drain = node == "pg01" };
@@ -123,7 +123,7 @@ public sealed class NodeSuspensionPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    internal void A_check_that_says_no_has_its_reason(
+    internal void A_failed_check_refuses_the_plan_with_its_reason(
         string what, Func<ClusterView, ClusterView> change, NodeSuspensionRequest request, Reason reason)
     {
         var plan = Assess(change(SampleView.Sound()), request, SynchronousMode.Availability);
@@ -133,13 +133,13 @@ public sealed class NodeSuspensionPlanTests
     }
 
     [Fact]
-    public void A_silent_node_can_be_taken_out_of_service() =>
+    public void An_unreachable_node_can_be_taken_out_of_service() =>
         Assert.NotEmpty(Assess(SampleView.Sound().Silent("pg03"), Request, SynchronousMode.Availability).Steps);
 
     [Theory]
     [InlineData(SynchronousMode.Availability, true)]
     [InlineData(SynchronousMode.Protection, false)]
-    public void Who_hands_over_may_leave_fewer_standbys_where_a_lost_one_would(SynchronousMode mode, bool may)
+    public void A_drain_may_leave_too_few_standbys_in_availability_mode_but_not_in_protection_mode(SynchronousMode mode, bool may)
     {
         var plan = Assess(SampleView.Sound().Down("pg02"), Request with { HandsOver = true }, mode);
 
@@ -148,7 +148,7 @@ public sealed class NodeSuspensionPlanTests
     }
 
     [Fact]
-    public void The_only_node_has_nobody_to_hand_over_to()
+    public void Draining_the_only_node_has_no_steps()
     {
         var view = SampleView.Sound();
         var plan = Assess(
@@ -162,7 +162,7 @@ public sealed class NodeSuspensionPlanTests
     [Theory]
     [InlineData(false, Reason.PoolerUnreachable)]
     [InlineData(true, null)]
-    public void A_silent_pooler_blocks_no_handover_of_a_server_that_stops_in_any_case(bool serverStops, Reason? refusal)
+    public void An_unreachable_pooler_does_not_block_the_drain_of_a_server_that_stops_anyway(bool serverStops, Reason? refusal)
     {
         var view = SampleView.Sound();
         view = view with { Poolers = [.. view.Poolers.Select(p => p with { Pooler = p.Pooler with { State = PoolerState.Unreachable } })] };
@@ -172,7 +172,7 @@ public sealed class NodeSuspensionPlanTests
     }
 
     [Fact]
-    public void The_lock_of_the_run_itself_is_no_obstacle()
+    public void The_lock_held_by_the_operation_itself_does_not_block_it()
     {
         var view = SampleView.Sound() with { Lock = new StoreLockState("mine", 1, new LockHolder("ann@db", "suspension of pg03")) };
 
@@ -180,7 +180,7 @@ public sealed class NodeSuspensionPlanTests
     }
 
     [Fact]
-    public void A_list_that_names_the_node_by_hand_is_warned_about() =>
+    public void A_manual_standby_list_that_names_the_node_is_a_warning() =>
         Assert.Contains(
             Assess(SampleView.Sound(), Request, SynchronousMode.Manual).Checks,
             c => c is { Name: "ManualList", Status: CheckStatus.Warning });

@@ -8,12 +8,12 @@ public sealed class NodeSuspensionsTests
     [InlineData(0L)]
     [InlineData(TimeSpan.TicksPerMillisecond)]
     [InlineData(2 * TimeSpan.TicksPerMinute)]
-    public void A_drain_can_be_waited_for(long ticks) => NodeSuspensions.Verify(Drain(ticks));
+    public void A_drain_timeout_within_range_is_accepted(long ticks) => NodeSuspensions.Verify(Drain(ticks));
 
     [Theory]
     [InlineData(-1L)]
     [InlineData(TimeSpan.TicksPerDay + 1)]
-    public void Nobody_waits_longer_than_a_day(long ticks) =>
+    public void A_drain_timeout_below_zero_or_above_a_day_is_refused(long ticks) =>
         Assert.Equal(Reason.InvalidArgument, Assert.Throws<PgClusterException>(() => NodeSuspensions.Verify(Drain(ticks))).Reason);
 
     private static NodeSuspensionRequest Drain(long ticks) =>

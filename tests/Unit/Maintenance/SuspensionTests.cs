@@ -7,7 +7,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Maintenance;
 
-/// <summary>A suspension ends when it says, belongs to whoever asked for it, and has begun when the caller hears that it has.</summary>
+/// <summary>A suspension expires on time, belongs to its requester, and is in effect when the call returns.</summary>
 public sealed class SuspensionTests : IAsyncDisposable
 {
     private static readonly ClusterConfig Config = new() { Name = "test" };
@@ -24,7 +24,7 @@ public sealed class SuspensionTests : IAsyncDisposable
     [InlineData(59, false)]
     [InlineData(60, true)]
     [InlineData(3600, true)]
-    public void It_is_over_a_minute_after_its_time_whatever_etcd_says(int secondsAfter, bool isOver)
+    public void A_suspension_is_over_one_minute_after_its_end_time(int secondsAfter, bool isOver)
     {
         var until = _time.GetUtcNow();
 
@@ -35,7 +35,7 @@ public sealed class SuspensionTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _store.DisposeAsync();
 
     [Fact]
-    public async Task An_agent_ends_what_is_over_although_its_lease_has_begun_anew()
+    public async Task An_agent_removes_an_overdue_suspension_whose_lease_has_not_expired()
     {
         await BeginAsync("ann@desk", TimeSpan.FromHours(2));
         var node = new NodeSuspension
@@ -49,7 +49,7 @@ public sealed class SuspensionTests : IAsyncDisposable
         await NodeSuspensions.PutAsync(_store, node, TimeSpan.FromHours(2), Token);
         await NodeSuspensions.PutAsync(_store, node with { Name = "pg03", Until = null }, null, Token);
 
-        // The fake never ends a lease by itself, as an etcd whose leader changes again and again.
+        // The fake never expires a lease, like an etcd whose leader keeps changing.
         _time.Advance(TimeSpan.FromHours(2));
         Assert.True((await RoundAsync()).IsSuspended);
         Assert.Equal(["pg02", "pg03"], (await RoundAsync()).SuspendedNodes.Keys.Order());
@@ -65,7 +65,7 @@ public sealed class SuspensionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Nobody_changes_or_ends_another_ones_suspension_unless_he_insists()
+    public async Task Changing_or_ending_the_suspension_of_another_owner_requires_Force()
     {
         var anns = await BeginAsync("ann@desk", TimeSpan.FromHours(4));
 
@@ -88,7 +88,7 @@ public sealed class SuspensionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Whoever_asked_for_it_changes_and_ends_it_as_he_likes()
+    public async Task The_owner_can_change_and_end_a_suspension()
     {
         await BeginAsync("ann@desk", TimeSpan.FromHours(4));
         var shorter = await BeginAsync("ann@desk", TimeSpan.FromMinutes(10));
@@ -97,7 +97,7 @@ public sealed class SuspensionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_is_done_is_done_although_the_history_cannot_be_written()
+    public async Task Suspend_and_resume_succeed_even_if_the_history_cannot_be_written()
     {
         FailAfterOneCommit();
         var suspension = await BeginAsync("ann@desk", TimeSpan.FromHours(1));
@@ -109,7 +109,7 @@ public sealed class SuspensionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task It_has_begun_when_the_leader_has_spoken_again_after_it_said_that_its_guard_goes()
+    public async Task The_wait_ends_at_the_second_leader_record_with_a_disarmed_watchdog()
     {
         _store.Put(StoreKeys.Leader, new LeaderRecord("pg01", 1, "term").ToJson());
         Say(unguarded: false);
@@ -128,7 +128,7 @@ public sealed class SuspensionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_leader_that_does_not_hear_of_it_is_named_and_a_cluster_without_one_is_not_waited_for()
+    public async Task The_wait_times_out_if_the_leader_does_not_disarm_and_is_skipped_without_a_leader()
     {
         var suspension = await BeginAsync("ann@desk", TimeSpan.FromHours(1));
         await WatchdogDisarmWait.WaitUntilDisarmedAsync(_store, Config, suspension, _time, Token);
@@ -151,7 +151,7 @@ public sealed class SuspensionTests : IAsyncDisposable
         _store.OnCommit = () => _store.FailsCommits = commits++ > 0;
     }
 
-    /// <summary>Lets the wait look once more.</summary>
+    /// <summary>Advances the clock to the next poll.</summary>
     private async Task LookAsync(TimeSpan? after = null)
     {
         var between = TimeSpan.FromMilliseconds(100);

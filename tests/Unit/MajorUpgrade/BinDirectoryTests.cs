@@ -9,7 +9,7 @@ public sealed class BinDirectoryTests
     [InlineData("15/bin", "17/bin", false)]
     [InlineData("pg15.4/bin", "pg18.4/bin", false)]
     [InlineData("2015/bin", "2018/bin", false)]
-    public void A_major_version_in_the_path_follows_the_data(string configured, string installed, bool isFound)
+    public void The_major_version_in_the_path_is_replaced_by_that_of_the_data(string configured, string installed, bool isFound)
     {
         var root = Directory.CreateTempSubdirectory();
         try

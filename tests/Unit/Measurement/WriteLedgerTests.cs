@@ -56,7 +56,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Gap_that_nothing_ended_lasts_until_the_stop()
+    public void An_open_gap_lasts_until_the_stop()
     {
         var ledger = new WriteLedger(1, _clock);
         ledger.Begin();
@@ -72,7 +72,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Gap_with_a_commit_that_never_ended_lasts_until_the_writers_are_given_up_on()
+    public void A_gap_with_an_unfinished_commit_lasts_until_the_writers_are_abandoned()
     {
         var ledger = new WriteLedger(1, _clock);
         ledger.Begin();
@@ -107,7 +107,7 @@ public sealed class WriteLedgerTests
     [Theory]
     [InlineData(15.0, 0)]
     [InlineData(15.1, 1)]
-    public void Writer_hung_when_it_waited_ten_seconds_longer_than_the_gap(double seconds, int hung)
+    public void A_writer_counts_as_hung_when_it_waits_ten_seconds_longer_than_the_gap(double seconds, int hung)
     {
         var ledger = new WriteLedger(2, _clock);
         ledger.Begin();
@@ -122,7 +122,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Writer_that_never_comes_back_hung()
+    public void A_writer_that_never_reconnects_counts_as_hung()
     {
         var ledger = new WriteLedger(2, _clock);
         ledger.Begin();
@@ -136,7 +136,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Writer_that_rests_does_not_hang()
+    public void An_idle_writer_does_not_count_as_hung()
     {
         var ledger = new WriteLedger(2, _clock);
         ledger.Begin();
@@ -148,7 +148,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Every_acknowledged_commit_there_once_is_nothing_lost_and_nothing_doubled()
+    public void Commits_found_exactly_once_are_neither_lost_nor_doubled()
     {
         var ledger = WithCommits(writers: 3, each: 200);
 
@@ -174,7 +174,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Commit_that_is_there_three_times_is_one_doubled_and_hides_no_lost_one()
+    public void A_commit_found_three_times_counts_as_one_doubled_and_hides_no_lost_commit()
     {
         var ledger = WithCommits(writers: 2, each: 200);
 
@@ -186,7 +186,7 @@ public sealed class WriteLedgerTests
     [Theory]
     [InlineData(false, 0, 0)]
     [InlineData(true, 1, 0)]
-    public void Failed_commit_is_ambiguous_when_it_is_there_and_never_lost(bool isThere, long ambiguous, long lost)
+    public void A_failed_commit_is_ambiguous_if_found_and_is_never_lost(bool isThere, long ambiguous, long lost)
     {
         var ledger = new WriteLedger(1, _clock);
         ledger.Begin();
@@ -203,7 +203,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Failed_commit_that_is_there_does_not_make_up_for_a_lost_one()
+    public void An_ambiguous_commit_does_not_offset_a_lost_one()
     {
         var ledger = new WriteLedger(1, _clock);
         ledger.Begin();
@@ -217,7 +217,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Errors_are_told_apart_by_what_they_say()
+    public void Errors_are_grouped_by_message()
     {
         var ledger = new WriteLedger(2, _clock);
         ledger.Begin();
@@ -235,7 +235,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Of_errors_with_a_number_in_them_there_are_not_any_number()
+    public void The_number_of_distinct_error_messages_is_limited()
     {
         var ledger = new WriteLedger(1, _clock);
         ledger.Begin();
@@ -250,7 +250,7 @@ public sealed class WriteLedgerTests
     }
 
     [Fact]
-    public void Verification_that_begins_anew_forgets_what_it_read()
+    public void A_restarted_verification_discards_earlier_rows()
     {
         var ledger = WithCommits(writers: 1, each: 10);
         ledger.BeginVerification();
@@ -321,7 +321,7 @@ public sealed class WriteLedgerTests
         }
     }
 
-    /// <summary>Ends without a look at the table.</summary>
+    /// <summary>Ends the measurement without reading the table.</summary>
     private WriteGapReport Close(WriteLedger ledger, long? stopAskedAt = null)
     {
         ledger.End(stopAskedAt ?? _clock.GetTimestamp());

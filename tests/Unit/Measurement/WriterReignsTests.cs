@@ -14,7 +14,7 @@ public sealed class WriterReignsTests
     [InlineData("a1@0-10 a1@30-40 b1@20-25 b1@50-60", 1)]
     [InlineData("a1@0-10 b2@20-30 c3@40-50 a1@60-70", 2)]
     [InlineData("a1@0-10 a2@0-10 a1@20-30 a2@20-30", 0)]
-    public void Two_were_writers_at_once_only_when_no_order_of_their_writes_says_otherwise(string writes, int overlaps)
+    public void Two_servers_overlap_only_if_their_writes_cannot_be_ordered_sequentially(string writes, int overlaps)
     {
         var reigns = new WriterReigns();
         foreach (var write in writes.Split(' '))
@@ -27,7 +27,7 @@ public sealed class WriterReignsTests
     }
 
     [Fact]
-    public void An_overlap_says_who_and_when()
+    public void An_overlap_has_both_servers_and_the_interval()
     {
         var reigns = new WriterReigns();
         reigns.Note("b", 2, 20, 30);

@@ -23,11 +23,12 @@ public sealed class FirstStartRuleTests
     [InlineData("e", "e", "no node has a database yet; run Initialize-PgCluster -New to create one")]
     [InlineData("cp1", "o", "the content of the data directory of pg02 is not recognized")]
     [InlineData("u", "cs1", "the content of the data directory of pg01 is not recognized")]
-    public void Agents_begin_only_when_nothing_is_in_doubt(string first, string second, string? why) => Assert.Equal(
-        why,
-        FirstStartRule.WhyWait(
-            ConfigTexts.Load(ConfigTexts.ThreeNodes).Config,
-            [.. new[] { Report("pg01", first), Report("pg02", second) }.OfType<NodeReport>()]));
+    public void Agents_initialize_only_when_the_state_of_every_node_is_unambiguous(string first, string second, string? why) =>
+        Assert.Equal(
+            why,
+            FirstStartRule.WhyWait(
+                ConfigTexts.Load(ConfigTexts.ThreeNodes).Config,
+                [.. new[] { Report("pg01", first), Report("pg02", second) }.OfType<NodeReport>()]));
 
     [Fact]
     public void Agents_do_not_initialize_a_Patroni_cluster_whose_servers_are_down() => Assert.Contains(

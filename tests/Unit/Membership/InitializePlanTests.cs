@@ -12,7 +12,7 @@ public sealed class InitializePlanTests
     private static ClusterConfig Config => ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
 
     [Fact]
-    public void A_sound_streaming_cluster_is_taken_over()
+    public void A_healthy_streaming_cluster_is_adopted()
     {
         var plan = Plans.Of(Facts(Primary(), Standby()), new InitializeRequest());
 
@@ -28,7 +28,8 @@ public sealed class InitializePlanTests
     [Theory]
     [InlineData("application_name", "walreceiver", "10.0.0.1:5432")]
     [InlineData("another way to the host", "pg02", "primary.example.com:5432")]
-    public void A_standby_that_streams_otherwise_than_configured_is_renamed_by_a_reload(string what, string streamsAs, string upstream)
+    public void A_standby_with_another_name_or_upstream_address_is_reconfigured_before_adoption(
+        string what, string streamsAs, string upstream)
     {
         var standby = Standby() with { StreamsAs = streamsAs };
         var primary = With(
@@ -105,8 +106,7 @@ public sealed class InitializePlanTests
 
     [Theory]
     [MemberData(nameof(Objections))]
-    internal void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(
-        string name, CheckStatus status, InitializeFacts facts)
+    internal void Each_finding_has_a_remedy_and_a_failed_check_prevents_adoption(string name, CheckStatus status, InitializeFacts facts)
     {
         var plan = Plans.Of(facts, new InitializeRequest());
 
@@ -118,7 +118,7 @@ public sealed class InitializePlanTests
     }
 
     [Fact]
-    public void The_list_that_would_do_is_in_the_remedy()
+    public void The_remedy_contains_a_valid_standby_list()
     {
         var plan = Plans.Of(
             Facts(With(Primary(), s => s with { SynchronousStandbyNames = "walreceiver" }), Standby() with { StreamsAs = "walreceiver" }),
@@ -130,7 +130,7 @@ public sealed class InitializePlanTests
     }
 
     [Fact]
-    public void A_node_without_a_server_gets_a_copy_afterwards()
+    public void An_empty_node_is_a_warning_and_does_not_prevent_adoption()
     {
         var plan = Plans.Of(
             Facts(Primary() with { Links = [new SurveyedLink("pg02", "connection refused", "connection refused")] }, Empty()),
@@ -141,7 +141,7 @@ public sealed class InitializePlanTests
     }
 
     [Fact]
-    public void A_standby_that_streams_from_another_one_is_named_before_it_is_led_to_the_primary()
+    public void A_cascading_standby_is_reported_and_repointed_to_the_primary()
     {
         var third = new SurveyedNode(
             Config.Nodes[1] with { Name = "pg03", Host = "10.0.0.3" },

@@ -13,10 +13,10 @@ public sealed class MemberOverlayTests
     private static ClusterConfig File => ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
 
     [Fact]
-    public void Without_members_the_file_is_in_effect() => Assert.Equal(File, MemberOverlay.Apply(File, Members.Unread));
+    public void Without_member_records_the_file_applies_unchanged() => Assert.Equal(File, MemberOverlay.Apply(File, Members.Unread));
 
     [Fact]
-    public void A_member_that_no_file_has_follows_those_of_the_file()
+    public void Added_members_are_listed_after_the_nodes_of_the_file()
     {
         var config = MemberOverlay.Apply(File, With(
             ("pg09", New with { Agent = "10.0.0.9:8431" }),
@@ -40,7 +40,7 @@ public sealed class MemberOverlayTests
     [InlineData("agent")]
     [InlineData("http")]
     [InlineData("a bad agent")]
-    public void One_that_does_not_say_where_it_is_changes_nothing(string missing) => Assert.Equal(
+    public void A_new_member_without_valid_addresses_is_ignored(string missing) => Assert.Equal(
         File,
         MemberOverlay.Apply(File, With(("pg09", missing switch
         {
@@ -51,7 +51,7 @@ public sealed class MemberOverlayTests
         }))));
 
     [Fact]
-    public void What_a_member_does_not_say_is_as_the_file_says()
+    public void Fields_omitted_from_a_member_record_keep_the_values_of_the_file()
     {
         var before = File.Nodes[1] with { Weight = 7, FailureDomain = "z1", DataDirectory = "/d" };
         var file = File with { Nodes = [File.Nodes[0], before] };
@@ -69,7 +69,7 @@ public sealed class MemberOverlayTests
     }
 
     [Fact]
-    public void A_removed_one_is_gone_and_so_is_the_pooler_beside_it()
+    public void Removing_a_member_also_removes_its_pooler()
     {
         var config = MemberOverlay.Apply(File, With(("pg01", new MemberRecord { Removed = true }), ("pg09", New with { Removed = true })));
 
@@ -78,12 +78,12 @@ public sealed class MemberOverlayTests
     }
 
     [Fact]
-    public void A_pooler_that_the_agent_beside_it_keeps_goes_with_its_address() => Assert.Equal(
+    public void The_controller_address_of_a_pooler_follows_the_agent_address_of_its_node() => Assert.Equal(
         new HostPort("10.0.0.1", 9),
         MemberOverlay.Apply(File, With(("pg01", new MemberRecord { Agent = "10.0.0.1:9" }))).Poolers[0].Keeper);
 
     [Fact]
-    public void A_record_reads_back_as_it_was_written()
+    public void A_member_record_round_trips()
     {
         var record = New with
         {
@@ -103,7 +103,7 @@ public sealed class MemberOverlayTests
     }
 
     [Fact]
-    public void Work_begins_anew_only_when_the_nodes_are_others()
+    public void A_change_is_signaled_only_when_the_effective_nodes_differ()
     {
         var membership = new ClusterMembership(File, Members.Unread);
 
@@ -136,7 +136,7 @@ public sealed class MemberOverlayTests
     [InlineData("a\"b", """{"host":"h","agent":"h:1","http":"h:2"}""", "name")]
     [InlineData("PG01", """{"host":"h","agent":"h:1","http":"h:2"}""", "names must be unique")]
     [InlineData("pg09", """{"host":"10.0.0.1","agent":"h:1","http":"h:2"}""", "needs its own address")]
-    public void What_a_file_would_be_refused_for_is_left_out_as_a_whole(string name, string json, string why)
+    public void An_invalid_member_record_is_ignored_entirely(string name, string json, string why)
     {
         var members = With((name, MemberRecord.FromJson(json)!));
 
@@ -145,7 +145,7 @@ public sealed class MemberOverlayTests
     }
 
     [Fact]
-    public void Of_two_at_one_address_the_earlier_stays() => Assert.Equal(
+    public void The_later_of_two_members_with_the_same_address_is_refused() => Assert.Equal(
         ["a"], MemberRule.Refused(
             File,
             Members.From([new StoreEntry("/members/a", New.ToJson(), 9, 9, 1), new StoreEntry("/members/b", New.ToJson(), 5, 5, 1)])).Keys);

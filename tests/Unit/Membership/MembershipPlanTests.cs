@@ -18,7 +18,7 @@ public sealed class MembershipPlanTests
     private static ClusterConfig File => ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
 
     [Fact]
-    public void A_node_is_made_a_member_known_and_waited_for()
+    public void Adding_a_node_records_it_and_waits_for_the_agents_and_for_streaming()
     {
         var plan = Plans.Of(Facts(), New);
 
@@ -48,7 +48,7 @@ public sealed class MembershipPlanTests
 
     [Theory]
     [MemberData(nameof(Slips))]
-    public void A_slip_is_named_and_nothing_is_done(string check, Reason reason, AddNodeRequest request) =>
+    public void An_invalid_request_is_refused(string check, Reason reason, AddNodeRequest request) =>
         Refused(Plans.Of(Facts(), request), check, reason);
 
     [Theory]
@@ -56,7 +56,7 @@ public sealed class MembershipPlanTests
     [InlineData("pg02", true, "none", true)]
     [InlineData("pg01", false, "NotThePrimary", false)]
     [InlineData("pg09", false, "NodeKnown", false)]
-    public void A_standby_may_leave(string name, bool stop, string failed, bool allowed)
+    public void Only_a_known_standby_can_be_removed(string name, bool stop, string failed, bool allowed)
     {
         var plan = Plans.Of(Facts(), new RemoveNodeRequest { Name = name, StopServer = stop });
 
@@ -67,7 +67,7 @@ public sealed class MembershipPlanTests
     }
 
     [Fact]
-    public void Whoever_leads_is_not_removed_even_when_its_server_is_down() =>
+    public void The_leader_cannot_be_removed_even_when_its_server_is_down() =>
         Refused(
             Plans.Of(
                 Facts() with { View = View("") with { Leader = new LeaderRecord("pg02", 1, "t") } },
@@ -81,7 +81,7 @@ public sealed class MembershipPlanTests
     [InlineData("ANY 1 (pg02, pg03)", CheckStatus.Warning)]
     [InlineData("ANY 2 (pg02, pg03)", CheckStatus.Failed)]
     [InlineData("ANY 1 (pg03)", CheckStatus.Passed)]
-    public void In_mode_manual_a_node_that_the_list_needs_stays(string list, CheckStatus expected)
+    public void A_node_required_by_a_manual_standby_list_cannot_be_removed(string list, CheckStatus expected)
     {
         var file = File with { Nodes = [.. File.Nodes, MemberOverlay.New("pg03", MembershipChecks.RecordOf(New))!] };
         var plan = Plans.Of(
@@ -91,7 +91,7 @@ public sealed class MembershipPlanTests
     }
 
     [Fact]
-    public void Where_the_leader_keeps_the_list_others_take_the_place_first_and_enough_have_to_stay()
+    public void Removal_updates_a_managed_standby_list_first_and_must_leave_enough_standbys()
     {
         var availability = new SynchronousConfig { Mode = SynchronousMode.Availability };
         var two = File with { Synchronous = availability };
@@ -106,7 +106,7 @@ public sealed class MembershipPlanTests
     }
 
     [Fact]
-    public void Nothing_changes_without_quorum_management_or_a_primary()
+    public void Adding_a_node_requires_etcd_quorum_an_initialized_cluster_and_a_primary()
     {
         Refused(
             Plans.Of(Facts() with { View = View("") with { Store = new StoreHealth(false, 0, []) } }, New), "StoreQuorum", Reason.NoQuorum);
@@ -115,7 +115,7 @@ public sealed class MembershipPlanTests
     }
 
     [Fact]
-    public void A_removed_node_may_come_again()
+    public void A_removed_node_can_be_added_again()
     {
         var facts = new MembershipFacts(
             File, new Members(new Dictionary<string, MemberRecord> { ["pg03"] = new MemberRecord { Removed = true } }, 4), View(""),

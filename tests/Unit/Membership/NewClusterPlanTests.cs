@@ -21,7 +21,7 @@ public sealed class NewClusterPlanTests
     }
 
     [Fact]
-    public void A_cluster_is_made_where_there_is_none()
+    public void A_cluster_is_created_on_empty_nodes()
     {
         var plan = Plans.Of(Facts(Empty(), Empty()), Request);
 
@@ -42,7 +42,7 @@ public sealed class NewClusterPlanTests
     [InlineData("", -1, false, "pg01")]
     [InlineData("", 0, true, "pg02")]
     [InlineData("pg02", 0, false, "pg02")]
-    public void The_first_server_is_where_it_was_asked_for_or_weighs_most_of_those_that_may_lead(
+    public void The_first_primary_is_the_requested_node_or_the_eligible_one_with_the_highest_weight(
         string asked, int weightOfSecond, bool firstMayNotLead, string chosen)
     {
         var config = Config with
@@ -54,7 +54,7 @@ public sealed class NewClusterPlanTests
     }
 
     [Fact]
-    public void A_single_node_waits_for_nobody()
+    public void The_plan_for_a_single_node_does_not_wait_for_streaming()
     {
         var config = Config with { Nodes = [Config.Nodes[0]], Rejoin = new RejoinConfig { BaseBackup = false } };
         var plan = Plans.Of(
@@ -105,8 +105,7 @@ public sealed class NewClusterPlanTests
 
     [Theory]
     [MemberData(nameof(Objections))]
-    internal void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(
-        string name, CheckStatus status, InitializeFacts facts)
+    internal void Each_finding_has_a_remedy_and_a_failed_check_prevents_creation(string name, CheckStatus status, InitializeFacts facts)
     {
         var plan = Plans.Of(facts, Request);
 
@@ -117,7 +116,7 @@ public sealed class NewClusterPlanTests
     }
 
     [Fact]
-    public void A_node_that_must_never_lead_is_not_where_it_begins()
+    public void A_node_marked_no_failover_cannot_be_the_first_primary()
     {
         var config = Config with { Nodes = [Config.Nodes[0], Config.Nodes[1] with { NoFailover = true }] };
         var plan = Plans.Of(Facts(Empty(), Empty()) with { Config = config }, Request with { Primary = "pg02" });
@@ -131,7 +130,7 @@ public sealed class NewClusterPlanTests
     [InlineData("", "", "UTF8", 60, Reason.InvalidArgument)]
     [InlineData("", "C", "", 60, Reason.InvalidArgument)]
     [InlineData("", "C", "UTF8", 0, Reason.InvalidArgument)]
-    public void A_request_that_makes_no_sense_is_refused(string primary, string locale, string encoding, int seconds, Reason reason) =>
+    public void An_invalid_request_is_refused(string primary, string locale, string encoding, int seconds, Reason reason) =>
         Assert.Equal(
             reason,
             Assert.Throws<PgClusterException>(() => Plans.Of(

@@ -22,7 +22,7 @@ public sealed class NewServerOrderTests
     }
 
     [Fact]
-    public void Hosts_of_the_configuration_get_in_with_a_password_and_nobody_else() => Assert.Equal(
+    public void HBA_rules_admit_only_local_and_configured_hosts_and_require_a_password_over_TCP() => Assert.Equal(
         [
             "local all all peer",
             "host all all 127.0.0.1/32 scram-sha-256",
@@ -52,7 +52,7 @@ public sealed class NewServerOrderTests
     }
 
     [Fact]
-    public void Without_passwords_nobody_is_asked_for_one() =>
+    public void HBA_rules_use_trust_when_no_password_is_configured() =>
         Assert.All(
             NewServerAccess.Of(Config with { Postgres = new PostgresConfig() }),
             line => Assert.EndsWith(" trust", line, StringComparison.Ordinal));
@@ -64,13 +64,13 @@ public sealed class NewServerOrderTests
     [InlineData("localhost", true)]
     [InlineData("10.0.0.1", false)]
     [InlineData("pg01", false)]
-    public void Loopback_is_known(string host, bool isLoopback) => Assert.Equal(isLoopback, HostPort.IsLoopback(host));
+    public void Loopback_addresses_are_recognized(string host, bool isLoopback) => Assert.Equal(isLoopback, HostPort.IsLoopback(host));
 
     [Theory]
     [InlineData("10.0.0.1", 2, "listen_addresses = '*'", "max_wal_senders = 10")]
     [InlineData("127.0.0.2", 2, "listen_addresses = '127.0.0.2'", "max_replication_slots = 10")]
     [InlineData("10.0.0.1", 9, "max_wal_senders = 13", "max_replication_slots = 13")]
-    public void Settings_are_what_streaming_needs(string host, int nodes, string one, string other)
+    public void A_new_server_has_the_settings_for_streaming_replication(string host, int nodes, string one, string other)
     {
         var config =
             Config with { Nodes = [.. Enumerable.Range(0, nodes).Select(i => Config.Nodes[0] with { Name = $"pg{i}", Host = host })] };

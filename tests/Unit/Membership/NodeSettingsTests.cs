@@ -8,7 +8,7 @@ using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Membership;
 
-/// <summary>A node is changed while it serves: failure domain, weight, no_failover.</summary>
+/// <summary>Online changes of a node's failure domain, weight and no_failover.</summary>
 public sealed class NodeSettingsTests
 {
     private static readonly SetNodeRequest Heavier = new() { Name = "pg02", Weight = 10, Actor = "me@here" };
@@ -16,7 +16,7 @@ public sealed class NodeSettingsTests
     private static ClusterConfig File => ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
 
     [Fact]
-    public void A_change_is_written_and_every_agent_works_with_it()
+    public void The_plan_writes_the_change_and_waits_for_every_agent()
     {
         var plan = Plans.Of(Facts(), Heavier with { FailureDomain = "b", NoFailover = true });
 
@@ -31,10 +31,10 @@ public sealed class NodeSettingsTests
     [InlineData(-5)]
     [InlineData(int.MinValue)]
     [InlineData(int.MaxValue)]
-    public void Any_weight_will_do(int weight) => Assert.NotEmpty(Plans.Of(Facts(), Heavier with { Weight = weight }).Steps);
+    public void Any_weight_is_accepted(int weight) => Assert.NotEmpty(Plans.Of(Facts(), Heavier with { Weight = weight }).Steps);
 
     [Fact]
-    public void What_is_so_already_is_no_change()
+    public void Setting_the_current_values_has_no_steps()
     {
         var plan = Plans.Of(Facts(new MemberRecord { Weight = 10 }), Heavier with { FailureDomain = "", NoFailover = false });
 
@@ -43,7 +43,7 @@ public sealed class NodeSettingsTests
     }
 
     [Fact]
-    public void The_clusters_word_counts_and_not_the_files()
+    public void The_member_record_overrides_the_file()
     {
         var facts = Facts(new MemberRecord { Weight = 10, FailureDomain = "b" });
 
@@ -54,7 +54,7 @@ public sealed class NodeSettingsTests
     }
 
     [Fact]
-    public void What_was_not_asked_for_stays()
+    public void Unspecified_settings_are_kept()
     {
         var before = new MemberRecord { Host = "10.0.0.2", Weight = 3, FailureDomain = "b", NoFailover = true, By = "somebody" };
 
@@ -73,11 +73,11 @@ public sealed class NodeSettingsTests
 
     [Theory]
     [MemberData(nameof(Slips))]
-    public void A_slip_is_named_and_nothing_is_done(string check, Reason reason, SetNodeRequest request) =>
+    public void An_invalid_request_is_refused(string check, Reason reason, SetNodeRequest request) =>
         Refused(Plans.Of(Facts(), request), check, reason);
 
     [Fact]
-    public void Nothing_changes_without_quorum_or_management_and_a_primary_is_not_needed()
+    public void A_change_requires_etcd_quorum_and_an_initialized_cluster_but_no_primary()
     {
         Refused(
             Plans.Of(Facts() with { View = View() with { Store = new StoreHealth(false, 0, []) } }, Heavier), "StoreQuorum",
@@ -93,7 +93,7 @@ public sealed class NodeSettingsTests
     [InlineData("pg02", 2, CheckStatus.Warning, "only the current leader, pg01,")]
     [InlineData("pg01", 2, CheckStatus.Warning, "only pg02 could become")]
     [InlineData("pg02", 3, CheckStatus.Passed, "pg01, pg03 can become")]
-    public void Who_is_left_to_lead_is_said(string name, int nodes, CheckStatus expected, string evidence)
+    public void The_plan_reports_which_nodes_can_still_become_the_leader(string name, int nodes, CheckStatus expected, string evidence)
     {
         var plan = Plans.Of(Facts(file: nodes == 3 ? Three() : File), new SetNodeRequest { Name = name, NoFailover = true });
 
@@ -105,13 +105,13 @@ public sealed class NodeSettingsTests
     }
 
     [Fact]
-    public void The_last_one_that_may_lead_goes_on_being_it() =>
+    public void The_last_eligible_node_cannot_be_marked_no_failover() =>
         Refused(
             Plans.Of(Facts(new MemberRecord { NoFailover = true }), new SetNodeRequest { Name = "pg01", NoFailover = true }),
             "SomebodyMayLead", Reason.NoEligibleCandidate);
 
     [Fact]
-    public void A_node_that_must_not_lead_any_more_is_not_waited_for()
+    public void A_node_marked_no_failover_is_removed_from_the_synchronous_standbys()
     {
         var file = Three() with { Synchronous = new SynchronousConfig { Mode = SynchronousMode.Availability } };
         var retire = new SetNodeRequest { Name = "pg02", NoFailover = true };
@@ -120,14 +120,14 @@ public sealed class NodeSettingsTests
         Assert.Equal(["set", "agents"], Plans.Of(Facts(file: file), retire with { Name = "pg01" }).Steps.Select(s => s.Name));
         Assert.Equal(["set", "agents"], Plans.Of(Facts(file: file), Heavier).Steps.Select(s => s.Name));
 
-        // Two that may lead cannot keep a standby synchronous when one of them must not.
+        // With two nodes, marking one would leave no synchronous standby.
         Refused(Plans.Of(Facts(file: file with { Nodes = [.. File.Nodes] }), retire), "Configuration", Reason.InvalidConfiguration);
     }
 
     [Theory]
     [InlineData("ANY 1 (pg02, pg03)", true)]
     [InlineData("ANY 1 (pg03)", false)]
-    public void In_mode_manual_a_list_that_names_it_is_warned_about(string list, bool warned)
+    public void A_manual_standby_list_that_names_the_node_is_a_warning(string list, bool warned)
     {
         var view = View(list);
         var plan = Plans.Of(Facts(file: Three()) with { View = view }, new SetNodeRequest { Name = "pg02", NoFailover = true });

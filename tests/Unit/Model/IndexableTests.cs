@@ -3,10 +3,10 @@ using System.Runtime.CompilerServices;
 
 namespace PgCluster.Tests.Unit.Model;
 
-/// <summary>PowerShell can index every list of everything that a cmdlet writes.</summary>
+/// <summary>PowerShell can index every list property of the cmdlets' output types.</summary>
 public sealed class IndexableTests
 {
-    // What is asked, and never written.
+    // Input types, which no cmdlet returns.
     private static readonly Type[] Requests =
         [typeof(RestartRequest), typeof(SetNodeRequest), typeof(SettingsRequest), typeof(SwitchoverOptions)];
 
@@ -15,11 +15,11 @@ public sealed class IndexableTests
             t => t.GetProperties().Where(p => IsList(p.PropertyType) && p.SetMethod is not null).Select(p => $"{t.FullName}.{p.Name}"))];
 
     [Fact]
-    public void There_are_such_lists() => Assert.Contains("PgCluster.OperationReport.Steps", Lists.Select(l => l.Data));
+    public void The_list_properties_are_discovered() => Assert.Contains("PgCluster.OperationReport.Steps", Lists.Select(l => l.Data));
 
     [Theory]
     [MemberData(nameof(Lists))]
-    public void A_list_of_any_make_becomes_one_that_PowerShell_can_index(string list)
+    public void Any_assigned_list_becomes_indexable_by_PowerShell(string list)
     {
         var dot = list.LastIndexOf('.');
         var type = typeof(OperationReport).Assembly.GetType(list[..dot], throwOnError: true)!;

@@ -9,7 +9,7 @@ public sealed class VisibleTextTests
     [InlineData("\u009b31m", @"\x9b31m")]
     [InlineData("failed\rall well", @"failed\x0dall well")]
     [InlineData("two\r\nlines\tand a tab, für René", "two\r\nlines\tand a tab, für René")]
-    public void What_would_command_a_terminal_is_shown(string text, string expected)
+    public void Terminal_control_characters_are_escaped(string text, string expected)
     {
         Assert.Equal(expected, VisibleText.Of(text));
         Assert.Equal(expected, new PgClusterException(Reason.Internal, text).Message);

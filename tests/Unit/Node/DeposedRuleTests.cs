@@ -17,7 +17,8 @@ public sealed class DeposedRuleTests
     [InlineData(null, NodeState.Crashed, true, true)]
     [InlineData(null, NodeState.Stopped, false, false)]
     [InlineData("pg02", NodeState.Stopped, false, true)]
-    public void A_stopped_primary_is_deposed_once_another_node_may_lead(string? leader, NodeState state, bool automatic, bool expected)
+    public void A_stopped_primary_is_deposed_once_another_node_may_become_the_leader(
+        string? leader, NodeState state, bool automatic, bool expected)
     {
         var situation = Situation(Stopped with { State = state }, leader);
         Assert.Equal(expected, NodeRule.IsDeposed(situation, NodeRule.Decide(situation), automatic));

@@ -28,7 +28,7 @@ public sealed class FailoverPauseTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task The_pause_is_requested_before_the_move_returns_and_resumed_once()
+    public async Task The_pause_is_requested_before_Apply_returns_and_is_resumed_once()
     {
         _ = _pause.Apply(s => s.PostmasterExited("t1", 7));
         Assert.Equal(["PauseAsync takeover-t1"], Requests());
@@ -51,7 +51,7 @@ public sealed class FailoverPauseTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_promotion_ends_the_pause_for_good_also_when_the_previous_agent_won_the_election(bool hasWon)
+    public async Task A_promotion_finishes_the_pause_even_if_the_previous_agent_won_the_election(bool hasWon)
     {
         await _pause.Apply(s => hasWon ? s.WinElection("t1") : s);
 

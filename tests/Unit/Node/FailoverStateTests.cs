@@ -3,7 +3,7 @@ using PgCluster.Engine.Leadership;
 
 namespace PgCluster.Tests.Unit.Node;
 
-/// <summary>The truth table of the failover's pause: what has happened to an agent, and what it then asks of the poolers.</summary>
+/// <summary>The truth table of the pause in an automatic failover: an agent's events, and its resulting order to the poolers.</summary>
 public sealed class FailoverStateTests
 {
     private const int Postmaster = 7;
@@ -23,10 +23,10 @@ public sealed class FailoverStateTests
     [InlineData("exit serves-anew", PauseOrder.Resume, "t1")]
     [InlineData("step-down serves", PauseOrder.Resume, "t1")]
     [InlineData("exit successor", PauseOrder.Leave, "")]
-    // A round may hold a probe of the postmaster that has ended since.
+    // A round may still use a probe of a postmaster that has exited.
     [InlineData("exit serves", PauseOrder.Pause, "t1")]
     [InlineData("exit found-down serves", PauseOrder.Pause, "t1")]
-    // The pause of a planned restart is the operation's.
+    // The pause of a planned restart belongs to that operation.
     [InlineData("started", PauseOrder.Leave, "")]
     [InlineData("start-failed", PauseOrder.Leave, "")]
     // A standby whose leader is silent.
@@ -43,7 +43,7 @@ public sealed class FailoverStateTests
     [InlineData("killed successor", PauseOrder.Leave, "")]
     [InlineData("killed unguarded", PauseOrder.Resume, "t1")]
     [InlineData("killed irreplaceable", PauseOrder.Pause, "t1")]
-    // Its silence proves nothing, or no node would take over.
+    // The leader's silence proves nothing, or no node could be promoted.
     [InlineData("unguarded", PauseOrder.Leave, "")]
     [InlineData("irreplaceable", PauseOrder.Leave, "")]
     [InlineData("yields", PauseOrder.Leave, "")]
@@ -59,7 +59,7 @@ public sealed class FailoverStateTests
     [InlineData("killed win not-promoted killed", PauseOrder.Resume, "t1")]
     [InlineData("killed win not-promoted heard killed", PauseOrder.Pause, "t1")]
     [InlineData("win not-promoted win", PauseOrder.Pause, "t1")]
-    internal void Truth_table(string moves, PauseOrder expected, string term)
+    internal void Each_sequence_of_events_produces_the_expected_pause_order(string moves, PauseOrder expected, string term)
     {
         var state = After(moves);
 

@@ -10,7 +10,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Node;
 
-/// <summary>An agent before another one takes its work over, and right after it has done so.</summary>
+/// <summary>An agent just before and after an in-place upgrade.</summary>
 public sealed class FollowedAgentTests : IAsyncDisposable
 {
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
@@ -47,7 +47,7 @@ public sealed class FollowedAgentTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     [Fact]
-    public async Task One_that_waits_for_its_cluster_to_be_initialised_is_at_rest_and_can_be_followed()
+    public async Task An_agent_that_waits_for_initialization_is_idle_and_can_be_upgraded()
     {
         using var stop = new CancellationTokenSource();
         var running = _node.RunAsync(stop.Token);
@@ -61,9 +61,9 @@ public sealed class FollowedAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Who_votes_is_bound_by_what_the_agent_before_it_may_have_promised_until_it_ended()
+    public async Task A_successor_agent_refuses_to_vote_while_a_promise_of_its_predecessor_may_be_valid()
     {
-        // Made long before that one has ended.
+        // The successor was created long before its predecessor exits.
         _time.Advance(_config.Leader.Ttl * 2);
         _node.ContinueFrom(null);
         _time.Advance(_config.Leader.Ttl / 2);

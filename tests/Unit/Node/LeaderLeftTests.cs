@@ -15,7 +15,7 @@ using PgCluster.Tests.Unit.Support;
 namespace PgCluster.Tests.Unit.Node;
 
 /// <summary>
-/// The agent of the standby pg01 in the moment in which its leader's key goes. Its clock stands still: only that can begin a round.
+/// The agent of standby pg01 when the leader key is deleted. The clock is stopped, so only the deletion can start a round.
 /// </summary>
 public sealed class LeaderLeftTests
 {
@@ -24,7 +24,7 @@ public sealed class LeaderLeftTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task It_asks_for_votes_without_waiting_for_a_probe_of_its_own_server()
+    public async Task The_agent_requests_votes_without_waiting_for_a_probe_of_its_own_server()
     {
         var keys = new ConcurrentDictionary<string, string>(StringComparer.Ordinal)
         {

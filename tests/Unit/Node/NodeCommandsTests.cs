@@ -11,7 +11,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Node;
 
-/// <summary>What becomes of a primary that an operation stopped, or began to stop, and did not replace.</summary>
+/// <summary>Recovery of a primary that an operation stopped, or began to stop, but did not replace.</summary>
 public sealed class NodeCommandsTests : IAsyncDisposable
 {
     private static readonly TimeSpan Expiry = TimeSpan.FromSeconds(25);
@@ -53,7 +53,7 @@ public sealed class NodeCommandsTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _agent.DisposeAsync();
 
     [Fact]
-    public async Task A_shutdown_that_hangs_is_ended_before_the_primary_is_started_again()
+    public async Task A_hanging_shutdown_is_forced_before_the_primary_is_restarted()
     {
         var serves = new PostgresStatus
         {
@@ -87,7 +87,7 @@ public sealed class NodeCommandsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_full_disk_does_not_keep_a_forgotten_operation_from_being_settled()
+    public async Task The_restart_after_an_abandoned_operation_is_retried_when_the_disk_is_full()
     {
         _server.ProbeAsync(Arg.Any<CancellationToken>())
             .Returns(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Primary, Timeline = 1 });

@@ -6,7 +6,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Node;
 
-/// <summary>What an agent decides by itself comes to the history, also when the store was away, and once.</summary>
+/// <summary>An agent's automatic actions are written to the history once, even after an etcd outage.</summary>
 public sealed class NodeHistoryTests : IAsyncDisposable
 {
     private readonly FakeLeaderStore _store;
@@ -24,7 +24,7 @@ public sealed class NodeHistoryTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _store.DisposeAsync();
 
     [Fact]
-    public async Task What_was_decided_without_the_store_is_written_when_it_is_back()
+    public async Task Entries_queued_during_an_etcd_outage_are_written_afterwards()
     {
         _history.Add(Report("step-down"));
         _history.Add(Report("recover"));
@@ -39,7 +39,7 @@ public sealed class NodeHistoryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_is_found_at_every_look_is_written_once_for_a_term_and_a_cause()
+    public async Task A_repeated_finding_is_written_once_per_term_and_cause()
     {
         foreach (var about in new[] { "term 1 no space", "term 1 no space", "term 1 no slot", "term 2 no slot", "term 2 no slot" })
         {
@@ -51,7 +51,7 @@ public sealed class NodeHistoryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Of_what_every_agent_finds_out_one_entry_stands()
+    public async Task A_finding_shared_by_several_agents_is_written_once()
     {
         Assert.True(await OperationHistory.AddOnceAsync(_store, Report("election"), "term 1", Token));
         Assert.False(await OperationHistory.AddOnceAsync(_store, Report("election"), "term 1", Token));

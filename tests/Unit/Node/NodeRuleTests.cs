@@ -9,7 +9,7 @@ public sealed class NodeRuleTests
 {
     // self is pg01 throughout; "-" is none. A leader is node@timeline, so is the last one; a decision is state:from>target@timeline.
     [Theory]
-    // It runs as a primary: it leads, or it stops.
+    // A running primary acquires the leadership or is stopped.
     [InlineData(NodeRole.Primary, NodeState.Running, "-", "-", "-", NodeAction.Lead)]
     [InlineData(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-", NodeAction.Lead)]
     [InlineData(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-", NodeAction.Lead)]
@@ -18,27 +18,27 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Running, "-", "pg02@2", "-", NodeAction.Fence)]
     [InlineData(NodeRole.Primary, NodeState.Running, "-", "pg02@3", "-", NodeAction.Fence)]
     [InlineData(NodeRole.Primary, NodeState.Running, "-", "-", "Promoted:pg01>pg02@3", NodeAction.Fence)]
-    // Promoted by hand after the last leader: its timeline outranks.
+    // Promoted manually after the last leader. The later timeline takes precedence.
     [InlineData(NodeRole.Primary, NodeState.Running, "-", "pg02@1", "Promoted:pg03>pg02@1", NodeAction.Lead)]
-    // It is a standby: it follows the leader and nobody else.
+    // A standby follows only the leader.
     [InlineData(NodeRole.Standby, NodeState.Running, "pg02@2", "pg02@2", "-", NodeAction.Follow)]
     [InlineData(NodeRole.Standby, NodeState.NotStreaming, "pg02@2", "pg02@2", "-", NodeAction.Follow)]
     [InlineData(NodeRole.Standby, NodeState.Running, "pg01@3", "pg01@3", "-", NodeAction.FinishPromotion)]
     [InlineData(NodeRole.Standby, NodeState.Running, "-", "pg02@2", "-", NodeAction.Elect)]
     [InlineData(NodeRole.Standby, NodeState.NotStreaming, "-", "pg02@2", "-", NodeAction.Elect)]
-    // Nobody has ever led: the first leader is the node that runs as a primary.
+    // There has never been a leader. The node that runs as a primary becomes the first.
     [InlineData(NodeRole.Standby, NodeState.Running, "-", "-", "-", NodeAction.None)]
-    // A standby that crashed comes back; one that a person stopped does not.
+    // A crashed standby is restarted. One that an operator stopped is not.
     [InlineData(NodeRole.Standby, NodeState.Crashed, "pg02@2", "pg02@2", "-", NodeAction.Start)]
     [InlineData(NodeRole.Standby, NodeState.Stopped, "pg02@2", "pg02@2", "-", NodeAction.None)]
-    // A primary that crashed under another leader comes back as a standby; one that a person stopped stays down.
+    // Under another leader, a crashed primary rejoins as a standby. One that an operator stopped stays down.
     [InlineData(NodeRole.Primary, NodeState.Crashed, "pg02@3", "pg02@3", "-", NodeAction.Rejoin)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "pg02@3", "pg02@3", "-", NodeAction.None)]
-    // Its lease is gone and nobody else has led since: others first.
+    // Its lease has expired and it is still the last leader. The other nodes may hold an election first.
     [InlineData(NodeRole.Primary, NodeState.Crashed, "-", "pg01@2", "-", NodeAction.None)]
     [InlineData(NodeRole.Primary, NodeState.Starting, "-", "-", "-", NodeAction.None)]
     [InlineData(NodeRole.Unknown, NodeState.Unknown, "-", "-", "-", NodeAction.None)]
-    internal void While_it_does_not_lead(
+    internal void A_node_without_the_lease_chooses_the_expected_action(
         NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
         Assert.Equal(expected, NodeRule.Decide(Situation(role, state, leader, last, decision)));
 
@@ -50,12 +50,13 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Running, "pg01", "Running:pg03>pg02@0", NodeAction.None)]
     [InlineData(NodeRole.Primary, NodeState.Crashed, "pg01", "-", NodeAction.Recover)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "pg01", "-", NodeAction.ReleaseLeadership)]
-    internal void While_it_leads(NodeRole role, NodeState state, string published, string decision, NodeAction expected) =>
+    internal void The_leader_chooses_the_expected_action(
+        NodeRole role, NodeState state, string published, string decision, NodeAction expected) =>
         Assert.Equal(expected, NodeRule.Decide(
             Situation(role, state, "pg01@2", "pg01@2", decision) with { HoldsLease = true, PublishedNode = Node(published) }));
 
     [Theory]
-    // At the agent's start whatever is down comes back as what it may be.
+    // A starting agent starts a server that is down, in the role that is allowed.
     [InlineData(NodeRole.Standby, NodeState.Stopped, "pg02@2", "pg02@2", "-", NodeAction.Start)]
     [InlineData(NodeRole.Standby, NodeState.Stopped, "-", "-", "-", NodeAction.Start)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "-", "-", "-", NodeAction.LeadAgain)]
@@ -64,19 +65,20 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Stopped, "pg01@2", "pg01@2", "-", NodeAction.Recover)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "pg02@3", "pg02@3", "-", NodeAction.Rejoin)]
     [InlineData(NodeRole.Primary, NodeState.Crashed, "pg02@3", "pg02@3", "-", NodeAction.Rejoin)]
-    // The lease of the node that took over has ended too: it has what this one may lack.
+    // The successor's lease has expired too, but the successor may have commits that this node lacks.
     [InlineData(NodeRole.Primary, NodeState.Crashed, "-", "pg02@3", "-", NodeAction.None)]
-    // An operation that is still undecided stopped it: settle that first.
+    // An undecided operation stopped the server and must be resolved first.
     [InlineData(NodeRole.Primary, NodeState.Stopped, "pg01@2", "pg01@2", "Running:pg01>pg02@0", NodeAction.Settle)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "Running:pg01>pg02@0", NodeAction.Settle)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "Running:pg03>pg02@0", NodeAction.LeadAgain)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "Abandoned:pg01>pg02@0", NodeAction.LeadAgain)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "Promoted:pg02>pg01@2", NodeAction.LeadAgain)]
-    internal void When_the_agent_starts(NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
+    internal void A_starting_agent_chooses_the_expected_action(
+        NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
         Assert.Equal(expected, NodeRule.Decide(Situation(role, state, leader, last, decision) with { Starting = true }));
 
     [Fact]
-    public void A_server_that_the_agent_stopped_comes_back()
+    public void A_server_that_the_agent_stopped_is_restarted()
     {
         var stopped = Situation(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "-") with { StoppedByAgent = true };
 
@@ -90,13 +92,13 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void A_crashed_primary_that_nobody_has_replaced_comes_back_after_the_others_had_their_chance() =>
+    public void A_crashed_primary_resumes_the_leadership_when_the_election_is_overdue() =>
         Assert.Equal(
             NodeAction.LeadAgain,
             NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Crashed, "-", "pg01@2", "-") with { ElectionIsOverdue = true }));
 
     [Fact]
-    public void A_leader_that_is_no_primary_yet_is_followed_when_it_can_be_streamed_from_and_nothing_is_brought_back_to_it()
+    public void An_unpromoted_leader_can_be_followed_but_is_not_used_for_a_rejoin()
     {
         var situation = Situation(NodeRole.Standby, NodeState.Running, "pg02@3", "pg02@3", "-") with { LeaderIsPrimary = false };
 
@@ -111,12 +113,12 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void A_standby_that_has_streamed_from_nobody_for_long_is_looked_at_more_closely() => Assert.Equal(
+    public void A_stranded_standby_rejoins() => Assert.Equal(
         NodeAction.Rejoin,
         NodeRule.Decide(Situation(NodeRole.Standby, NodeState.NotStreaming, "pg02@2", "pg02@2", "-") with { Stranded = true }));
 
     [Fact]
-    public void While_an_operation_runs_it_decides_who_streams_from_whom()
+    public void A_standby_is_not_repointed_while_an_operation_holds_the_lock()
     {
         var situation = Situation(NodeRole.Standby, NodeState.Running, "pg02@2", "pg02@2", "Running:pg02>pg03@0");
 
@@ -125,7 +127,7 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void An_operation_that_somebody_carries_on_is_left_alone() => Assert.Equal(
+    public void The_agent_does_not_interfere_with_an_operation_that_holds_the_lock() => Assert.Equal(
         NodeAction.None,
         NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "Running:pg01>pg02@0") with
         {
@@ -145,12 +147,12 @@ public sealed class NodeRuleTests
         NodeRule.Decide(Situation(NodeRole.Standby, NodeState.Running, "-", "pg02@2", "-") with { Mode = mode, Suspended = suspended }));
 
     [Theory]
-    // It went on without a guard, as one does whom nobody may replace: a standby that votes leaves a primary that works.
+    // The last leader ran without a software watchdog and may still serve. Voting would detach a standby from it.
     [InlineData("pg02@2", FailoverMode.Automatic, true, NodeAction.None)]
     [InlineData("pg02@2", FailoverMode.Automatic, false, NodeAction.Elect)]
     [InlineData("pg02@2", FailoverMode.Advice, true, NodeAction.Advise)]
     [InlineData("pg01@2", FailoverMode.Automatic, true, NodeAction.Elect)]
-    internal void After_a_leader_that_may_still_run_nobody_but_itself_is_elected(
+    internal void Only_the_last_leader_starts_an_election_if_it_may_still_run_without_a_watchdog(
         string last, FailoverMode mode, bool unguarded, NodeAction expected)
     {
         var situation = Situation(NodeRole.Standby, NodeState.Running, "-", last, "-") with { Mode = mode };
@@ -164,14 +166,14 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void Who_has_vouched_for_a_leader_without_a_store_elects_nobody() => Assert.Equal(
+    public void A_node_that_confirmed_the_leader_in_failsafe_mode_starts_no_election() => Assert.Equal(
         NodeAction.None, NodeRule.Decide(Situation(NodeRole.Standby, NodeState.Running, "-", "pg02@2", "-") with { Promised = true }));
 
     [Theory]
     [InlineData(FailoverMode.Automatic, NodeAction.StepAside)]
     [InlineData(FailoverMode.Advice, NodeAction.Advise)]
     [InlineData(FailoverMode.Manual, NodeAction.None)]
-    internal void For_a_leader_that_is_not_well_the_mode_decides(FailoverMode mode, NodeAction expected) => Assert.Equal(
+    internal void The_failover_mode_determines_the_action_of_an_unhealthy_leader(FailoverMode mode, NodeAction expected) => Assert.Equal(
         expected,
         NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-") with
         {
@@ -187,7 +189,7 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Crashed, "pg02@3")]
     [InlineData(NodeRole.Primary, NodeState.Crashed, "pg01@2")]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "pg01@2")]
-    public void While_a_person_has_suspended_it_whatever_is_down_stays_down(NodeRole role, NodeState state, string leader)
+    public void Maintenance_mode_prevents_elections_and_server_starts(NodeRole role, NodeState state, string leader)
     {
         var last = leader == "-" ? "pg02@2" : leader;
         var situation = Situation(role, state, leader, last, "-") with { Suspended = true, HoldsLease = leader == "pg01@2" };
@@ -216,7 +218,7 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void A_standby_that_the_key_names_is_promoted_only_onto_a_timeline_that_was_never_begun()
+    public void An_elected_standby_is_promoted_only_onto_an_unused_timeline()
     {
         var elected = Situation(NodeRole.Standby, NodeState.Running, "pg01@3", "pg01@3", "-");
         var diskWentBack = elected with { LastLeader = elected.LastLeader! with { Flushed = new Lsn(1) } };
@@ -227,7 +229,7 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void A_primary_that_runs_behind_what_it_had_flushed_is_stopped()
+    public void A_running_primary_behind_its_recorded_flush_position_is_stopped()
     {
         var running = Situation(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-");
         running = running with { LastLeader = running.LastLeader! with { Flushed = new Lsn(500) } };
@@ -252,7 +254,7 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void A_lease_whose_key_is_gone_is_taken_again() =>
+    public void The_leadership_is_reacquired_when_its_key_is_missing() =>
         Assert.Equal(NodeAction.Lead, NodeRule.Decide(
             Situation(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01" }));
 
@@ -282,7 +284,7 @@ public sealed class NodeRuleTests
 
     [Theory]
     [MemberData(nameof(Everything))]
-    public void A_server_of_another_cluster_is_left_alone_whatever_else_is_the_case(
+    public void A_server_of_another_cluster_is_never_touched(
         NodeRole role, NodeState state, string leader, string last, string decision, bool starting)
     {
         var situation = Situation(role, state, leader, last, decision) with
@@ -312,7 +314,7 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Running, true, NodeAction.Lead)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, true, NodeAction.LeadAgain)]
     [InlineData(NodeRole.Standby, NodeState.Stopped, true, NodeAction.Start)]
-    internal void Before_the_cluster_is_initialised_nothing_is_done_unless_the_agents_may_begin(
+    internal void An_agent_waits_for_initialization_unless_it_may_initialize_the_cluster(
         NodeRole role, NodeState state, bool mayBegin, NodeAction expected)
     {
         var situation = Situation(role, state, "-", "-", "-") with { Starting = true, MayInitialize = mayBegin };
@@ -324,7 +326,7 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void An_empty_data_directory_is_filled_from_a_leader_that_is_a_primary()
+    public void An_empty_data_directory_is_initialized_only_from_a_promoted_leader()
     {
         var situation = Situation(NodeRole.Unknown, NodeState.Unknown, "pg02@3", "pg02@3", "-");
         situation = situation with { Server = situation.Server with { Data = DataDirectoryState.Empty } };
@@ -345,7 +347,7 @@ public sealed class NodeRuleTests
     [InlineData("pg02", NodeRole.Standby, NodeState.NotStreaming, "pg02@3", NodeAction.None)]
     [InlineData("pg02", NodeRole.Primary, NodeState.Crashed, "-", NodeAction.None)]
     [InlineData("pg02", NodeRole.Primary, NodeState.Running, "pg02@3", NodeAction.Fence)]
-    // It has lost its purpose.
+    // The job's upstream is not the leader.
     [InlineData("pg02", NodeRole.Primary, NodeState.Crashed, "pg03@4", NodeAction.CancelJob)]
     [InlineData("pg02", NodeRole.Standby, NodeState.NotStreaming, "-", NodeAction.CancelJob)]
     // A start is not begun twice, and its server is treated like any other once it has a postmaster.
@@ -356,7 +358,8 @@ public sealed class NodeRuleTests
     [InlineData(null, NodeRole.Primary, NodeState.Starting, "pg02@3", NodeAction.Fence)]
     [InlineData(null, NodeRole.Primary, NodeState.Starting, "pg01@2", NodeAction.StepAside)]
     [InlineData(null, NodeRole.Standby, NodeState.NotStreaming, "-", NodeAction.Elect)]
-    internal void While_a_job_runs(string? upstream, NodeRole role, NodeState state, string leader, NodeAction expected)
+    internal void A_node_with_a_running_job_chooses_the_expected_action(
+        string? upstream, NodeRole role, NodeState state, string leader, NodeAction expected)
     {
         var situation = Situation(role, state, leader, leader == "-" ? "pg02@3" : leader, "-") with
         {
@@ -416,7 +419,7 @@ public sealed class NodeRuleTests
     [InlineData(100, "ANY 1 (pg03)", NodeAction.FinishPromotion)]
     [InlineData(99, "ANY 1 (pg03)", NodeAction.None)]
     [InlineData(100, "", NodeAction.None)]
-    internal void A_winner_whose_disk_has_gone_back_is_not_promoted(ulong lsn, string list, NodeAction expected)
+    internal void An_election_winner_whose_disk_was_reverted_is_not_promoted(ulong lsn, string list, NodeAction expected)
     {
         var won = Situation(NodeRole.Standby, NodeState.NotStreaming, "pg01@3", "pg01@3", "-");
 

@@ -14,7 +14,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Node;
 
-/// <summary>The agent of pg01 over a store in memory and a server that only says what it was told to do.</summary>
+/// <summary>The agent of pg01 with an in-memory store and a mock server.</summary>
 public sealed class NodeSupervisorTests : IAsyncDisposable
 {
     private readonly IPostgresServer _server = ServerSubstitute.Create();
@@ -60,12 +60,13 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _agent.DisposeAsync();
 
     [Theory]
-    // Another node leads by now: two of them would accept writes.
+    // Another node is the leader, so two servers would accept writes.
     [InlineData("pg02", NodeRole.Primary, NodeState.Running, "stop")]
-    // It led, and another node may when its lease ends.
+    // It was the leader, and another node may be promoted when its lease expires.
     [InlineData("pg01", NodeRole.Primary, NodeState.Running, "stop")]
     [InlineData("pg02", NodeRole.Standby, NodeState.Stopped, "start")]
-    public async Task Without_a_guard_it_does_all_but_lead(string leader, NodeRole role, NodeState state, string expected)
+    public async Task Without_a_watchdog_the_agent_stops_a_primary_but_starts_a_standby(
+        string leader, NodeRole role, NodeState state, string expected)
     {
         var did = new TaskCompletionSource<string>();
         _guard.Start = _ => Task.FromException(new PgClusterException(Reason.MissingProgram, "the guard did not start"));
@@ -86,7 +87,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     [InlineData(NodeState.Running, true, false)]
     [InlineData(NodeState.NotStreaming, true, true)]
     [InlineData(NodeState.Running, false, true)]
-    public async Task A_standby_is_not_taken_off_a_leader_that_may_still_run(NodeState state, bool unguarded, bool votes)
+    public async Task A_standby_is_not_detached_from_a_leader_that_may_still_run(NodeState state, bool unguarded, bool votes)
     {
         _keys[StoreKeys.LastLeader] = new LastLeader("pg02", 1, "t", Unguarded: unguarded).ToJson();
         Is(NodeRole.Standby, state);
@@ -98,9 +99,9 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_base_backup_is_cancelled_when_another_node_leads()
+    public async Task A_base_backup_is_canceled_when_the_leader_changes()
     {
-        // Its source may have vanished without a word, and nothing else would end it for a long time.
+        // Its source may have vanished without closing the connection, and the backup would hang for a long time.
         var repair = await BeginBaseBackupAsync();
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
@@ -118,7 +119,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_vote_is_refused_at_once_while_there_is_a_leader_and_otherwise_ends_the_job_first()
+    public async Task A_vote_is_refused_while_there_is_a_leader_and_otherwise_cancels_the_job_first()
     {
         var repair = await BeginBaseBackupAsync();
 
@@ -132,7 +133,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_standby_that_cannot_be_copied_anew_goes_on_serving_reads()
+    public async Task A_standby_that_cannot_be_reinitialized_continues_to_serve_reads()
     {
         _store.GetLockAsync(default!, Token).ReturnsForAnyArgs((StoreLockState?)null);
         Leads("pg02");
@@ -157,7 +158,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_keeps_a_node_from_coming_back_is_told_and_not_tried_again_at_every_look()
+    public async Task A_failed_rejoin_is_reported_and_not_retried_in_every_round()
     {
         _store.GetLockAsync(default!, Token).ReturnsForAnyArgs((StoreLockState?)null);
         Leads("pg02");
@@ -184,7 +185,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Why_a_server_does_not_start_is_part_of_its_nodes_state_until_it_runs()
+    public async Task A_start_failure_is_reported_in_the_node_status_until_the_server_runs()
     {
         Leads("pg02");
         Is(NodeRole.Standby, NodeState.Stopped);

@@ -27,7 +27,7 @@ public sealed class ReportKeyTests : IAsyncDisposable
     [InlineData(5, NodeState.Running, 2)]
     [InlineData(-60, NodeState.Running, 2)]
     [InlineData(1, NodeState.Crashed, 2)]
-    public async Task A_report_is_written_when_it_is_news_or_half_a_lease_old(int seconds, NodeState state, int writes)
+    public async Task A_report_is_written_when_it_changes_or_is_half_a_lease_old(int seconds, NodeState state, int writes)
     {
         await _key.PutAsync(Report(0, NodeState.Running), Token);
         await _key.PutAsync(Report(seconds, state), Token);
@@ -36,7 +36,7 @@ public sealed class ReportKeyTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_same_report_is_written_again_after_a_transaction_that_had_another()
+    public async Task An_unchanged_report_is_rewritten_after_a_transaction_with_a_different_one()
     {
         await _key.PutAsync(Report(0, NodeState.Running), Token);
         _ = _key.Put(Report(0, NodeState.Starting));

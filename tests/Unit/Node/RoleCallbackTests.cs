@@ -7,7 +7,7 @@ namespace PgCluster.Tests.Unit.Node;
 public sealed class RoleCallbackTests
 {
     [Fact]
-    public async Task Changes_during_a_slow_call_are_combined_and_its_failure_stops_nothing()
+    public async Task Changes_during_a_slow_callback_are_combined_and_a_failure_does_not_stop_later_calls()
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
         var (calls, slow) = (Channel.CreateUnbounded<string>(), new TaskCompletionSource());

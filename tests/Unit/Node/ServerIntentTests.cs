@@ -26,7 +26,8 @@ public sealed class ServerIntentTests
     [InlineData("round stop-for-a found-b give-up-a", false, false, "b", true, true)]
     [InlineData("round stop-for-a found-b settle", false, false, null, true, false)]
     [InlineData("inherit", false, true, null, true, true)]
-    public void Truth_table(string moves, bool starting, bool byAgent, string? stoppedFor, bool expectsThis, bool expectsLater)
+    public void Each_sequence_of_events_produces_the_expected_intent(
+        string moves, bool starting, bool byAgent, string? stoppedFor, bool expectsThis, bool expectsLater)
     {
         var intent = moves.Split(' ', StringSplitOptions.RemoveEmptyEntries).Aggregate(new ServerIntent(), (i, move) => move switch
         {

@@ -10,14 +10,14 @@ public sealed class StartBackoffTests
     [Theory]
     [InlineData(true, "1 2 4 8 16 32 64 128 256 300 300")]
     [InlineData(false, "1 2 4 8 10 10")]
-    public void Each_failure_in_a_row_waits_longer(bool copies, string seconds)
+    public void The_delay_doubles_with_each_failure_up_to_a_limit(bool copies, string seconds)
     {
         var pause = new StartBackoff(_time);
         Assert.Equal(seconds, string.Join(' ', seconds.Split(' ').Select(_ => pause.Fail("t", copies).TotalSeconds)));
     }
 
     [Fact]
-    public void Another_leader_and_a_success_end_it()
+    public void A_new_term_or_a_success_resets_the_backoff()
     {
         var pause = new StartBackoff(_time);
         Assert.False(pause.IsOn("t"));

@@ -15,7 +15,7 @@ public sealed class WatchdogStarterTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_guard_that_cannot_be_had_stops_no_look_and_is_said_once_until_it_is_there()
+    public async Task A_watchdog_start_failure_is_logged_once_and_cleared_by_a_success()
     {
         _process.Start = _ => Task.FromException(new PgClusterException(Reason.NotSupportedHere, "/dev/watchdog cannot be used"));
         for (var look = 0; look < 3; look++)
@@ -33,7 +33,7 @@ public sealed class WatchdogStarterTests
     }
 
     [Fact]
-    public void A_guard_that_is_starting_is_not_waited_for_and_not_started_twice()
+    public void A_starting_watchdog_is_not_awaited_or_started_twice()
     {
         _process.Start = _ => new TaskCompletionSource().Task;
         _guard.Ensure(0, Token);

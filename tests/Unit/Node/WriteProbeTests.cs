@@ -15,7 +15,7 @@ public sealed class WriteProbeTests
     private readonly IDataDirectory _directory = Substitute.For<IDataDirectory>();
 
     [Fact]
-    public void A_write_that_hangs_is_a_fault_until_it_ends_and_no_second_one_is_begun()
+    public void A_hanging_write_is_a_fault_until_it_completes_and_no_second_write_starts()
     {
         var write = new TaskCompletionSource<string?>();
         _directory.TryWriteAsync().Returns(write.Task);
@@ -33,7 +33,7 @@ public sealed class WriteProbeTests
     }
 
     [Fact]
-    public void A_failure_stands_while_the_next_write_runs()
+    public void A_failure_is_still_reported_while_the_next_write_runs()
     {
         _directory.TryWriteAsync().Returns(Task.FromResult<string?>("the disk is full"), new TaskCompletionSource<string?>().Task);
         var probe = new WriteProbe(_directory, Interval, _time);

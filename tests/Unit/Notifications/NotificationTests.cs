@@ -20,7 +20,7 @@ public sealed class NotificationTests
     [InlineData("nodes = ['pg02']", OperationOutcome.Succeeded, false)]
     [InlineData("only_problems = true", OperationOutcome.Succeeded, false)]
     [InlineData("only_problems = true", OperationOutcome.RolledBack, true)]
-    public void Filters(string filter, OperationOutcome outcome, bool wanted)
+    public void The_filters_of_a_receiver_select_its_events(string filter, OperationOutcome outcome, bool wanted)
     {
         var config = ConfigTexts.Load(Header + Mail + filter).Config;
 
@@ -37,10 +37,12 @@ public sealed class NotificationTests
     [InlineData(HealthState.Healthy, HealthState.Unhealthy, 9, 1, false)]
     [InlineData(HealthState.Healthy, HealthState.Unhealthy, 11, 1, true)]
     [InlineData(HealthState.Healthy, HealthState.Healthy, 11, 600, false)]
-    public void News(HealthState? told, HealthState? now, long revision, int secondsLater, bool isNews) => Assert.Equal(
-        isNews, NotificationRule.IsNews(
-            Ended with { Health = now, Revision = revision, ObservedAt = Ended.ObservedAt.AddSeconds(secondsLater) },
-            Ended with { Health = told }));
+    public void Duplicates_are_suppressed_except_for_a_later_reminder_of_an_unhealthy_node(
+        HealthState? told, HealthState? now, long revision, int secondsLater, bool isNews) =>
+        Assert.Equal(
+            isNews, NotificationRule.IsNews(
+                Ended with { Health = now, Revision = revision, ObservedAt = Ended.ObservedAt.AddSeconds(secondsLater) },
+                Ended with { Health = told }));
 
     [Theory]
     [InlineData("", "url_file is missing")]
@@ -51,7 +53,7 @@ public sealed class NotificationTests
     [InlineData(Mail + "events = ['Failover']", "\"LeaderLost\"")]
     [InlineData(Mail + "user = 'u'", "must be set together")]
     [InlineData(Mail + "user = 'u'\npassword_file = '/p'\nstarttls = false", "clear text")]
-    public void A_receiver_that_cannot_work_is_refused(string options, string said)
+    public void An_invalid_receiver_is_refused(string options, string said)
     {
         var error = Assert.Throws<PgClusterException>(() => ConfigTexts.Load(Header + options));
 
@@ -60,7 +62,7 @@ public sealed class NotificationTests
     }
 
     [Fact]
-    public void Other_peoples_words_stay_text()
+    public void User_text_is_escaped_in_notifications()
     {
         var happened = Ended with { Why = "\"} <!channel>\r\n[a](b)\u001b", Evidence = new string('&', 9000) };
 

@@ -8,7 +8,7 @@ using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Notifications;
 
-/// <summary>What counts as a problem, and what its title says.</summary>
+/// <summary>Which events are problems, and their titles.</summary>
 public sealed class ProblemTests
 {
     private static readonly ClusterConfig Config = ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
@@ -24,7 +24,8 @@ public sealed class ProblemTests
     [InlineData("failover", null, OperationOutcome.Succeeded, false, "Failover from pg01 to pg02 succeeded")]
     [InlineData("restart", "pg03", OperationOutcome.RolledBack, true, "Restart of pg03 failed and was rolled back")]
     [InlineData("rejoin", "pg01", OperationOutcome.Succeeded, false, "pg01 rejoined the cluster as a standby")]
-    public void An_operation_is_judged_by_what_it_means(string kind, string? node, OperationOutcome outcome, bool isProblem, string title)
+    public void The_kind_and_outcome_of_an_operation_determine_its_title_and_problem_flag(
+        string kind, string? node, OperationOutcome outcome, bool isProblem, string title)
     {
         var happened = Ended(kind, node, outcome);
 
@@ -38,14 +39,14 @@ public sealed class ProblemTests
     [InlineData("upgrade", "supervise-pg01,proxy-app", true)]
     [InlineData("role", "pg03,pg04", true)]
     [InlineData("role", "pg03", false)]
-    public void The_filter_of_nodes_knows_every_node_of_an_operation(string kind, string? node, bool isWanted) => Assert.Equal(
+    public void The_node_filter_matches_any_node_of_an_operation(string kind, string? node, bool isWanted) => Assert.Equal(
         isWanted, NotificationRule.Wants(Chat with { Nodes = [kind == "takeover" ? "pg01" : "pg04"] },
             Ended(kind, node, OperationOutcome.Succeeded)));
 
     [Theory]
     [InlineData("suspend")]
     [InlineData("resume")]
-    public void A_suspension_is_one_message(string kind)
+    public void Suspend_and_resume_send_no_OperationEnded_notification_by_default(string kind)
     {
         Assert.False(NotificationRule.Wants(Chat, Ended(kind, null, OperationOutcome.Succeeded)));
         Assert.True(NotificationRule.Wants(Chat with { Events = ["OperationEnded"] }, Ended(kind, null, OperationOutcome.Succeeded)));
@@ -73,7 +74,7 @@ public sealed class ProblemTests
     [InlineData(NodeState.Starting, 7, true, false)]
     [InlineData(NodeState.Starting, 8, false, false)]
     [InlineData(NodeState.Stopped, 0, false, false)]
-    public void A_crash_is_told_from_a_shutdown_and_a_restart(NodeState state, int pid, bool shuttingDown, bool isCrash)
+    public void A_crash_is_distinguished_from_a_shutdown_and_a_restart(NodeState state, int pid, bool shuttingDown, bool isCrash)
     {
         var now = Running with { State = state, PostmasterPid = pid, ShuttingDown = shuttingDown };
 
@@ -86,7 +87,8 @@ public sealed class ProblemTests
     [InlineData("ANY 2 (pg02, pg03)", 1, false, "CommitsBlocked")]
     [InlineData("", 0, true, "NoSynchronousStandby")]
     [InlineData("", 0, false, "")]
-    public void Commits_are_judged_by_what_they_wait_for(string names, int streaming, bool wasSynchronous, string holds)
+    public void Blocked_commits_and_a_missing_synchronous_standby_are_detected(
+        string names, int streaming, bool wasSynchronous, string holds)
     {
         var primary = Running with
         {
@@ -99,7 +101,7 @@ public sealed class ProblemTests
     }
 
     [Fact]
-    public void Without_a_primary_nothing_is_said_about_commits_or_a_successor()
+    public void Commit_and_successor_conditions_are_not_evaluated_without_a_primary()
     {
         Assert.Equal([("NoPrimary", true), ("MultiplePrimaries", false)],
             SafetyRule.Judge(new(Config, [])).Select(f => (f.Condition, f.Holds)));
@@ -113,7 +115,7 @@ public sealed class ProblemTests
     [InlineData("pg01", null, "NoSuccessor")]
     [InlineData("pg02", "pg03", "")]
     [InlineData("pg02", null, "")]
-    public void Under_Pacemaker_its_own_view_counts(string answering, string? synchronous, string holds)
+    public void Under_Pacemaker_the_conditions_use_the_roles_that_it_reports(string answering, string? synchronous, string holds)
     {
         var report = Report(answering, answering == "pg01" ? Running : Running with { Role = NodeRole.Standby })
             with { Pacemaker = new() { Primary = "pg01", Synchronous = synchronous } };
@@ -128,7 +130,7 @@ public sealed class ProblemTests
     [InlineData("00010000", "..0...0.")]
     [InlineData("11?11?11", "........")]
     [InlineData("111???111", "..1......")]
-    public void A_condition_is_reported_once_when_it_lasts(string rounds, string reported)
+    public void A_persistent_condition_is_reported_once(string rounds, string reported)
     {
         var tracker = new ConditionTracker();
 

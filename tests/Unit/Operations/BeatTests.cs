@@ -13,7 +13,7 @@ public sealed class BeatTests
     [InlineData(497, 500, 503)]
     [InlineData(489, 500, 11)]
     [InlineData(30, 499, 499)]
-    public void A_wait_ends_on_the_last_beat_within_it(int now, int wait, int expected)
+    public void A_wait_is_aligned_to_the_last_tick_within_it(int now, int wait, int expected)
     {
         var time = new FakeTimeProvider();
         time.Advance(TimeSpan.FromMilliseconds(now));

@@ -5,7 +5,7 @@ public sealed class OperationRunnerTests
     private readonly List<string> _order = [];
 
     [Fact]
-    public async Task Steps_run_in_order_and_what_was_deferred_runs_last()
+    public async Task Steps_run_in_order_and_deferred_actions_run_last()
     {
         var result = await RunAsync(Step("a", last: "aDefer"), Step("b"));
 
@@ -15,7 +15,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task A_failed_step_is_followed_by_its_own_deferred_action_and_its_error_comes_out()
+    public async Task A_failed_step_runs_its_deferred_action_and_its_error_is_returned()
     {
         var error = new PgClusterException(Reason.PauseTimeout, "a failed");
         var result = await RunAsync(Step("a", last: "aDefer", fails: error), Step("b"));
@@ -37,7 +37,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task Undo_that_fails_does_not_keep_the_others_from_running_and_asks_for_an_operator()
+    public async Task A_failed_undo_does_not_stop_the_others_and_results_in_NeedsOperator()
     {
         var steps = new[]
         {
@@ -69,7 +69,7 @@ public sealed class OperationRunnerTests
     [InlineData(Reason.NoQuorum)]
     [InlineData(Reason.AgentUnreachable)]
     [InlineData(Reason.PoolerUnreachable)]
-    public async Task After_the_point_of_no_return_a_step_that_tries_again_outlasts_a_silence(Reason silence)
+    public async Task A_retryable_step_survives_an_outage_after_the_point_of_no_return(Reason silence)
     {
         var result = await RunAsync(Step("final", final: true), SilentFor(2, silence));
 
@@ -78,7 +78,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task Nothing_is_tried_again_before_the_point_of_no_return_nor_for_another_reason()
+    public async Task Steps_are_not_retried_before_the_point_of_no_return_or_for_other_errors()
     {
         var before = await RunAsync(SilentFor(2, Reason.AgentUnreachable), Step("final", final: true));
         Assert.Equal((OperationOutcome.RolledBack, "try 1"), (before.Outcome, Assert.Single(_order)));
@@ -90,7 +90,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task A_silence_that_outlasts_the_budget_is_what_is_reported()
+    public async Task An_outage_that_outlasts_the_step_timeout_is_reported_as_the_error()
     {
         var silent = SilentFor(int.MaxValue, Reason.AgentUnreachable);
         var result = await RunAsync(Step("final", final: true), silent with { Plan = silent.Plan with { BudgetSeconds = 0.25 } });
@@ -116,7 +116,7 @@ public sealed class OperationRunnerTests
     [InlineData(Reason.PlanStale)]
     [InlineData(Reason.LockLost)]
     [InlineData(Reason.SchemaChanged)]
-    public async Task A_point_of_no_return_that_failed_in_doubt_is_not_undone(Reason reason)
+    public async Task A_point_of_no_return_with_an_unknown_outcome_is_not_undone(Reason reason)
     {
         var result = await RunAsync(
             Step("a", undo: "undo a"), Step("final", final: true, fails: new PgClusterException(reason, "in doubt")), Step("c"));
@@ -138,7 +138,7 @@ public sealed class OperationRunnerTests
     [Theory]
     [InlineData(true, OperationOutcome.NeedsOperator)]
     [InlineData(false, OperationOutcome.RolledBack)]
-    public async Task A_run_is_not_rolled_back_once_a_lasting_step_has_begun(bool hasBegun, OperationOutcome outcome)
+    public async Task A_run_does_not_count_as_rolled_back_once_an_irreversible_step_has_begun(bool hasBegun, OperationOutcome outcome)
     {
         var (lasting, failing) =
             (Step("lasting") with { IsIrreversible = true }, Step("b", fails: new PgClusterException(Reason.Internal, "no")));
@@ -148,7 +148,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task Cancellation_before_the_point_of_no_return_undoes()
+    public async Task Cancellation_before_the_point_of_no_return_rolls_back()
     {
         using var cancel = new CancellationTokenSource();
         var result = await new OperationRunner(TimeProvider.System, TimeSpan.FromSeconds(5)).RunAsync(
@@ -160,7 +160,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task Cancellation_during_and_after_the_point_of_no_return_is_not_heard()
+    public async Task Cancellation_is_ignored_from_the_point_of_no_return()
     {
         using var cancel = new CancellationTokenSource();
         var result = await new OperationRunner(TimeProvider.System, TimeSpan.FromSeconds(5)).RunAsync(
@@ -171,9 +171,9 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task Undo_has_a_budget_that_begins_with_the_undo()
+    public async Task The_undo_timeout_starts_with_the_undo()
     {
-        // A run longer than the undo budget: the original cut its clean-up off ten seconds after the start of the run.
+        // The run takes longer than the undo timeout, which must not cancel the undo.
         var budget = TimeSpan.FromMilliseconds(300);
         var steps = new[]
         {
@@ -189,7 +189,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task A_step_that_outlives_its_budget_fails_by_name()
+    public async Task A_step_timeout_names_the_step()
     {
         var slow = new OperationStep(
             new PlanStep(1, "slow", "", "pg01", 0.05), async ct => { await Task.Delay(Timeout.Infinite, ct); return ""; });
@@ -216,7 +216,7 @@ public sealed class OperationRunnerTests
             FinallyAsync = last is null ? null : _ => Note(last),
         };
 
-    /// <summary>A step that tries again, whose first tries meet nobody.</summary>
+    /// <summary>A retryable step whose first attempts fail with the given reason.</summary>
     private OperationStep SilentFor(int tries, Reason reason)
     {
         var tried = 0;

@@ -6,7 +6,7 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 public sealed class CibTests
 {
     [Fact]
-    public void What_the_options_say()
+    public void Cluster_options_and_quorum_are_parsed()
     {
         var cib = RecordedCib.Parse("healthy");
         var changed = RecordedCib.Read("healthy")
@@ -14,7 +14,7 @@ public sealed class CibTests
 
         Assert.Equal((true, false, false), (cib.HasQuorum, cib.InMaintenance, cib.Fences));
 
-        // A cluster fences unless it says that it does not.
+        // Fencing is enabled by default.
         Assert.Equal((true, true), (Cib.Parse(changed).InMaintenance, Cib.Parse(changed).Fences));
         Assert.Equal("ignore", Cib.Parse(changed.Replace(
             "name=\"no-quorum-policy\" value=\"stop\"", "name=\"no-quorum-policy\" value=\"ignore\"",
@@ -27,12 +27,12 @@ public sealed class CibTests
     [InlineData("name=\"fencing-enabled\" value=\"false\"", false)]
     [InlineData("name=\"fencing-enabled\" value=\"true\"", true)]
     [InlineData("name=\"stonith-enabled\" value=\"true\"", true)]
-    public void Fencing_has_a_new_name_since_Pacemaker_3_0_2(string option, bool fences) =>
+    public void Both_names_of_the_fencing_option_are_recognized(string option, bool fences) =>
         Assert.Equal(fences, Cib.Parse(
             RecordedCib.Read("healthy").Replace("name=\"stonith-enabled\" value=\"false\"", option, StringComparison.Ordinal)).Fences);
 
     [Fact]
-    public void A_primitive_may_be_made_from_a_template()
+    public void A_primitive_inherits_from_its_template()
     {
         var whole = RecordedCib.Read("healthy");
         var made = whole
@@ -44,7 +44,7 @@ public sealed class CibTests
         Assert.NotEqual(whole, made);
         Assert.True(Assert.Single(Cib.Parse(whole).Servers).IsSynchronous);
 
-        // What the primitive says itself goes before.
+        // The primitive's own attributes override the template's.
         Assert.Equal(Cib.Parse(whole).Servers, Cib.Parse(made).Servers);
     }
 
@@ -56,7 +56,7 @@ public sealed class CibTests
     }
 
     [Fact]
-    public void Nodes_have_their_id_their_standby_and_whether_they_are_there()
+    public void Nodes_have_their_id_online_state_and_standby_mode()
     {
         var nodes = RecordedCib.Parse("sync-node-in-standby").Nodes;
 
@@ -67,7 +67,7 @@ public sealed class CibTests
     }
 
     [Fact]
-    public void A_node_in_standby_until_its_next_start_is_in_standby()
+    public void A_transient_standby_attribute_is_recognized()
     {
         var nodes = Cib.Parse(RecordedCib.Read("healthy")
             .Replace("name=\"Postgresql-status\" value=\"HS:async\"", "name=\"standby\" value=\"on\"", StringComparison.Ordinal)).Nodes;
@@ -79,7 +79,7 @@ public sealed class CibTests
     [InlineData("1795213005", "1795213006", true)]
     [InlineData("1795213005", "0", false)]
     [InlineData("0", "0", false)]
-    public void Later_versions_say_since_when_a_node_is_there(string member, string controller, bool isOnline)
+    public void Membership_timestamps_of_later_Pacemaker_versions_are_parsed(string member, string controller, bool isOnline)
     {
         var xml = RecordedCib.Read("healthy")
             .Replace("in_ccm=\"true\" crmd=\"online\"", $"in_ccm=\"{member}\" crmd=\"{controller}\"", StringComparison.Ordinal);
@@ -88,7 +88,7 @@ public sealed class CibTests
     }
 
     [Fact]
-    public void Failures_are_counted_by_what_was_done_and_the_resource_agent_s_reason_is_said()
+    public void Failures_are_counted_per_operation_and_the_exit_reason_is_reported()
     {
         var servers = PacemakerRoles.Of(RecordedCib.Parse("primary-postmaster-killed")).Servers;
 
@@ -103,7 +103,7 @@ public sealed class CibTests
     [InlineData("", "Root element is missing")]
     [InlineData("Could not connect to the CIB", "Data at the root level is invalid")]
     [InlineData("<crm_mon version=\"2.1.5\"/>", "the root element is <crm_mon>")]
-    public void Anything_else_is_refused_with_what_it_is(string text, string why)
+    public void Text_that_is_not_a_CIB_is_refused_with_the_cause(string text, string why)
     {
         var refused = Assert.Throws<PgClusterException>(() => Cib.Parse(text));
 

@@ -14,7 +14,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>What the agent of pg01 does by itself and for others, over ports that are scripted.</summary>
+/// <summary>The automatic actions and the commands of pg01's agent, over mocked ports.</summary>
 public sealed class PacemakerAgentTests : IAsyncDisposable
 {
     private static readonly UpstreamAddress Primary = new("pg02", "10.0.0.2", 5432);
@@ -26,7 +26,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     private readonly RecordingLogger<PacemakerSupervisor> _log = new();
     private readonly PacemakerSupervisor _agent;
 
-    // What stands in the store: enough of one.
+    // A minimal in-memory substitute for etcd.
     private readonly ConcurrentDictionary<string, StoreEntry> _keys = new(StringComparer.Ordinal);
     private readonly ConcurrentQueue<string> _done = [];
     private readonly Lock _writing = new();
@@ -86,7 +86,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _agent.DisposeAsync();
 
     [Fact]
-    public async Task Changes_are_told_in_their_order_and_once()
+    public async Task Role_changes_are_logged_once_and_in_order()
     {
         var seen = new Queue<Cib>(
             new[]
@@ -109,7 +109,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_key_that_somebody_changed_or_deleted_is_written_again()
+    public async Task A_changed_or_deleted_primary_key_is_rewritten()
     {
         Put("/master", "10.0.0.9");
         await RunUntilAsync(() => _keys["/master"].Value == "10.0.0.2");
@@ -130,7 +130,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_primary_of_this_node_s_is_published_once_it_accepts_writes()
+    public async Task A_local_primary_is_published_once_it_accepts_writes()
     {
         Sees(SampleCib.Of("PRI", "HS:sync", "HS:potential"));
         var looks = 0;
@@ -146,12 +146,12 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_agent_that_was_held_up_writes_no_old_primary_over_a_new_one()
+    public async Task A_delayed_agent_does_not_overwrite_a_newer_primary_key()
     {
         Put("/master", "10.0.0.1");
         _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(_ =>
         {
-            // While it was asking, somebody else published the next one.
+            // Another agent publishes the next primary during the query.
             Put("/master", "10.0.0.3");
             return Task.FromResult(SampleCib.Of("STOP", "PRI", "HS:sync"));
         });
@@ -167,7 +167,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_old_primary_that_is_clean_is_started_again_and_its_lock_file_goes_first()
+    public async Task An_old_primary_that_has_not_diverged_is_restarted_after_its_lock_file_is_removed()
     {
         HasLockFile();
         Inspected(own: "0/3000100", fork: "0/3000100");
@@ -177,7 +177,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_old_primary_with_WAL_of_its_own_is_left_down_and_that_is_said_once()
+    public async Task A_diverged_old_primary_stays_down_and_is_logged_once()
     {
         HasLockFile();
         Inspected(own: "0/3000200", fork: "0/3000100");
@@ -189,7 +189,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task While_nobody_is_the_primary_no_lock_file_is_touched()
+    public async Task The_lock_file_is_kept_while_there_is_no_primary()
     {
         HasLockFile();
         Sees(SampleCib.Of("STOP", "HS:alone", "HS:sync"));
@@ -205,7 +205,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_move_is_on_record_before_it_is_asked_for_and_taken_back_when_its_lock_is_gone()
+    public async Task A_move_is_recorded_before_it_is_requested_and_cleared_when_its_lock_is_gone()
     {
         var held = Put("/master/lock", "");
         var operation = new OperationToken("op1", held.Key, held.CreateRevision);
@@ -220,7 +220,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         await RunUntilAsync(() => looks > 3);
         Assert.Equal(["move on record"], _done);
 
-        // Whoever ran it is dead, and its lease is over; another one may hold the lock by now.
+        // The caller has died and its lease has expired. Another caller may hold the lock.
         Remove("/master/lock");
         await RunUntilAsync(() => _done.Contains("clear"));
         Assert.DoesNotContain("/pacemaker/move/pgsql-clone", _keys.Keys);
@@ -230,7 +230,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     [InlineData("pg01", "it does not")]
     [InlineData("pg02", "PRI")]
     [InlineData("pg09", "unknown to Pacemaker")]
-    public async Task Nobody_but_the_synchronous_standby_is_asked_for(string target, string evidence)
+    public async Task A_move_to_any_node_but_the_synchronous_standby_is_refused(string target, string evidence)
     {
         Sees(SampleCib.Of("it does not stream", "PRI", "HS:sync"));
         var held = Put("/master/lock", "");
@@ -244,7 +244,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pgcm_s_migrate_moves_to_the_synchronous_standby_and_says_where_it_will_be()
+    public async Task The_pgcm_migrate_call_moves_to_the_synchronous_standby_and_returns_its_address()
     {
         Put("/master/lock", "");
 
@@ -255,7 +255,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_keeps_pgcm_s_migrate_from_it_is_said_in_its_words()
+    public async Task The_pgcm_migrate_call_fails_with_the_error_messages_of_pgcm()
     {
         Put("/master/lock", "");
         _pacemaker.ReadAsync(Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PacemakerUnavailable, "oops"));
@@ -282,7 +282,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Orders_of_somebody_who_does_not_hold_the_lock_are_refused()
+    public async Task Commands_from_a_caller_without_the_lock_are_refused()
     {
         var held = Put("/master/lock", "");
 
@@ -296,8 +296,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     [Theory]
     [InlineData(ServerAnswer.Writes, 7)]
     [InlineData(ServerAnswer.Refused, 0)]
-    internal async Task Another_node_s_promotion_is_over_when_Pacemaker_and_its_server_say_so_and_the_key_names_it(
-        ServerAnswer answer, int timeline)
+    internal async Task A_remote_promotion_completes_when_Pacemaker_the_server_and_the_key_agree(ServerAnswer answer, int timeline)
     {
         var held = Put("/master/lock", "");
         Put("/master", "10.0.0.2");
@@ -315,7 +314,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_key_of_another_node_s_promotion_may_be_of_pgcm_s_supervise()
+    public async Task The_wait_for_a_remote_promotion_accepts_a_key_written_by_pgcm()
     {
         var held = Put("/master/lock", "");
         var before = Put("/master", "10.0.0.3");
@@ -328,7 +327,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_Pacemaker_does_is_not_done_behind_its_back()
+    public async Task Commands_that_would_bypass_Pacemaker_are_refused()
     {
         var held = Put("/master/lock", "");
         var operation = Adapters.Peers.PeerMessages.ToWire(new OperationToken("op1", held.Key, held.CreateRevision));
@@ -352,7 +351,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Maintenance_mode_follows_the_suspension_and_one_of_somebody_else_s_is_left_alone()
+    public async Task Pacemaker_maintenance_follows_the_suspension_unless_it_was_enabled_externally()
     {
         Put("/suspended", "{}");
         await RunUntilAsync(() => _done.Contains("maintenance True"));
@@ -360,7 +359,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         Remove("/suspended");
         await RunUntilAsync(() => _done.Contains("maintenance False"));
 
-        // Nobody here has begun this one.
+        // No agent enabled this maintenance mode.
         _done.Clear();
         Put("/suspended", "{}");
         Remove("/suspended");
@@ -374,12 +373,12 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     [Theory]
     [InlineData("/suspended")]
     [InlineData("/pacemaker/maintenance")]
-    public async Task An_agent_that_stood_still_takes_back_what_it_did_after_its_reason_was_gone(string gone)
+    public async Task A_delayed_agent_reverts_maintenance_mode_if_the_suspension_has_ended(string gone)
     {
         Put("/suspended", "{}");
         _pacemaker.SetMaintenanceAsync(true, Arg.Any<CancellationToken>()).Returns(_ =>
         {
-            // While it stood still the cluster was resumed, and others have taken back what was on record.
+            // During the delay the cluster was resumed, and other agents removed the record.
             Remove("/suspended");
             Remove(gone);
             return Did("maintenance True");
@@ -391,7 +390,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_move_whose_lock_was_lost_while_it_was_asked_for_is_taken_back()
+    public async Task A_move_is_cleared_if_its_lock_is_lost_during_the_request()
     {
         var held = Put("/master/lock", "");
         _pacemaker.MoveAsync(default!, default!, default, Token).ReturnsForAnyArgs(_ =>
@@ -408,7 +407,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_Pacemaker_that_does_not_answer_does_not_make_its_agent_silent()
+    public async Task The_agent_reports_its_status_while_Pacemaker_hangs()
     {
         Assert.Equal("pg02", (await _agent.Commands.GetStatusAsync(Token)).Pacemaker?.Primary);
 
@@ -417,7 +416,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_rewind_begins_with_a_lock_file_that_keeps_Pacemaker_from_starting_what_is_half_done()
+    public async Task A_lock_file_prevents_Pacemaker_from_starting_the_server_during_a_rewind()
     {
         Inspected(own: "0/3000200", fork: "0/3000100");
         _server.StandbySource.RewindAsync(default!, default, Token).ReturnsForAnyArgs(_ =>
@@ -433,7 +432,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_copy_that_Pacemaker_does_not_start_is_not_waited_for_for_ever()
+    public async Task The_wait_for_Pacemaker_to_start_a_reinitialized_standby_times_out()
     {
         Inspected(own: "0/3000200", fork: "0/3000100");
         _server.StandbySource.CloneAsync(default!, default, default, Token).ReturnsForAnyArgs(async c =>
@@ -452,7 +451,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_server_that_Pacemaker_does_not_stop_is_not_waited_for_for_ever()
+    public async Task The_wait_for_Pacemaker_to_stop_a_server_times_out()
     {
         Inspected(own: "0/3000200", fork: "0/3000100");
         _server.ProbeAsync(Token)

@@ -44,7 +44,7 @@ public sealed class PacemakerCheckupTests
 
     [Theory]
     [MemberData(nameof(Faults))]
-    internal void What_is_wrong_is_said_with_what_helps(
+    internal void Each_fault_is_reported_with_evidence_and_remedy(
         string name, Func<ClusterView, ClusterView> change, CheckStatus status, string evidence, string remedy)
     {
         Assert.DoesNotContain(Run(SamplePacemaker.Sound()), c => c.Name == name && c.Status != CheckStatus.Passed);

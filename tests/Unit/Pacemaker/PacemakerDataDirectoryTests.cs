@@ -5,7 +5,6 @@ using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>Where a node's data directory is when its configuration does not say.</summary>
 public sealed class PacemakerDataDirectoryTests
 {
     private static readonly NodeConfig Node = new() { Name = "pg01", Host = "pg01", Agent = new("pg01", 8432), Http = new("pg01", 8433) };
@@ -13,7 +12,7 @@ public sealed class PacemakerDataDirectoryTests
     private readonly IPacemaker _pacemaker = Substitute.For<IPacemaker>();
 
     [Fact]
-    public async Task It_is_that_of_the_resource()
+    public async Task The_data_directory_defaults_to_that_of_the_resource()
     {
         _pacemaker.ReadAsync(TestContext.Current.CancellationToken).ReturnsForAnyArgs(RecordedCib.Parse("healthy"));
 
@@ -21,7 +20,7 @@ public sealed class PacemakerDataDirectoryTests
     }
 
     [Fact]
-    public async Task One_that_is_named_is_not_asked_for()
+    public async Task Pacemaker_is_not_queried_for_a_configured_data_directory()
     {
         var named = Node with { DataDirectory = "/data" };
 
@@ -30,7 +29,7 @@ public sealed class PacemakerDataDirectoryTests
     }
 
     [Fact]
-    public async Task Pacemaker_is_waited_for()
+    public async Task The_query_is_retried_until_Pacemaker_responds()
     {
         _pacemaker.ReadAsync(TestContext.Current.CancellationToken).ReturnsForAnyArgs(
             _ => throw new PgClusterException(Reason.PacemakerUnavailable, "down"), _ => Task.FromResult(RecordedCib.Parse("healthy")));
@@ -39,7 +38,7 @@ public sealed class PacemakerDataDirectoryTests
     }
 
     [Fact]
-    public async Task What_Pacemaker_does_not_know_is_an_error()
+    public async Task An_unknown_resource_is_a_configuration_error()
     {
         _pacemaker.ReadAsync(TestContext.Current.CancellationToken).ReturnsForAnyArgs(RecordedCib.Parse("healthy"));
 

@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 public sealed class PacemakerFailoverPlanTests
 {
     [Fact]
-    public void A_sound_cluster_makes_a_plan_for_the_standby_that_Pacemaker_may_promote()
+    public void The_plan_for_a_healthy_cluster_targets_the_standby_that_Pacemaker_may_promote()
     {
         var plan = Assess(SamplePacemaker.Sound());
 
@@ -23,7 +23,7 @@ public sealed class PacemakerFailoverPlanTests
     }
 
     [Fact]
-    public void Nobody_waits_for_a_node_on_which_Pacemaker_runs_nothing()
+    public void The_plan_does_not_wait_for_an_offline_node()
     {
         var plan = Assess(SamplePacemaker.Sound()
             .Seen(p => p with { Members = [.. p.Members.Select(m => m.Name == "pg02" ? m with { IsOnline = false } : m)] }));
@@ -32,7 +32,7 @@ public sealed class PacemakerFailoverPlanTests
     }
 
     [Fact]
-    public void Nobody_but_the_synchronous_standby_of_Pacemaker_s_is_a_target()
+    public void Only_the_synchronous_standby_of_Pacemaker_is_a_valid_target()
     {
         var refused = Assess(SamplePacemaker.Sound(), new FailoverRequest { Target = "pg02" });
 
@@ -76,7 +76,7 @@ public sealed class PacemakerFailoverPlanTests
     };
 
     [Fact]
-    public void What_an_earlier_move_of_something_else_left_is_in_nobody_s_way_and_can_be_removed_by_what_is_said()
+    public void A_leftover_constraint_of_another_resource_is_a_warning_with_a_remedy()
     {
         var plan = Assess(
             SamplePacemaker.Sound().Seen(p => p with { OtherMoves = [new CibConstraint("cli-ban-PgBouncerVIP-on-pg01", "PgBouncerVIP")] }));
@@ -89,7 +89,7 @@ public sealed class PacemakerFailoverPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    internal void What_stands_in_the_way_is_said_and_nothing_is_planned(
+    internal void A_failed_check_refuses_the_plan_with_its_reason_and_evidence(
         string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
     {
         var assessment = Assess(change(SamplePacemaker.Sound()));

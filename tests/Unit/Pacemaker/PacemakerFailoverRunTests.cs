@@ -10,7 +10,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>A failover from pg01 to pg03 that Pacemaker does not bring about in time, over ports that are scripted.</summary>
+/// <summary>A failover from pg01 to pg03 that Pacemaker does not complete in time, over mocked ports.</summary>
 public sealed class PacemakerFailoverRunTests
 {
     private readonly IClusterPeers _peers = Substitute.For<IClusterPeers>();
@@ -61,11 +61,11 @@ public sealed class PacemakerFailoverRunTests
     [Theory]
     [InlineData("pg01")]
     [InlineData("pg03")]
-    public async Task Who_is_the_primary_after_a_move_that_was_taken_back_is_reported(string chosen)
+    public async Task The_actual_primary_is_reported_after_a_rollback(string chosen)
     {
         _agents["pg03"].WaitForPromotionAsync(default!, default!, Token).ThrowsAsyncForAnyArgs(_ =>
         {
-            // Pacemaker may have begun, and bring it to its end after that.
+            // Pacemaker may complete a promotion that it has already begun.
             _primary = chosen;
             return new PgClusterException(Reason.PostgresUnavailable, "it takes too long");
         });
@@ -76,7 +76,7 @@ public sealed class PacemakerFailoverRunTests
     }
 
     [Fact]
-    public async Task Hosts_that_are_gone_keep_nobody_from_taking_the_constraint_back()
+    public async Task Unreachable_hosts_do_not_prevent_clearing_the_constraint()
     {
         _agents["pg03"].WaitForPromotionAsync(default!, default!, Token)
             .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "it is gone"));

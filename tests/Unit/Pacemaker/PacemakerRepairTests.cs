@@ -4,7 +4,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>What a repair needs of Pacemaker, which stops the server and starts it again.</summary>
+/// <summary>The preconditions of a repair under Pacemaker, which stops and restarts the server.</summary>
 public sealed class PacemakerRepairTests
 {
     public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, string, string>
@@ -23,7 +23,7 @@ public sealed class PacemakerRepairTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    internal void Where_Pacemaker_would_not_do_its_part_no_repair_begins(
+    internal void A_repair_is_refused_when_Pacemaker_would_not_stop_and_start_the_server(
         string what, Func<ClusterView, ClusterView> change, string evidence, string remedy)
     {
         foreach (var method in new[] { RepairMethod.Auto, RepairMethod.Follow, RepairMethod.Clone })
@@ -40,7 +40,7 @@ public sealed class PacemakerRepairTests
     }
 
     [Fact]
-    public void A_node_that_is_down_is_repaired_and_one_of_the_agents_own_clusters_also_out_of_service()
+    public void A_stopped_node_can_be_repaired_and_in_a_native_cluster_even_while_out_of_service()
     {
         Assert.Null(RepairChecks.BeforeInspection(SamplePacemaker.Sound().Down("pg03"), new RepairRequest { Node = "pg03" }));
         Assert.Null(RepairChecks.BeforeInspection(

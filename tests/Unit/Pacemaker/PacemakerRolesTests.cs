@@ -5,15 +5,14 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 
 public sealed class PacemakerRolesTests
 {
-    // Each server by the letters of its role: P primary, S synchronous, A asynchronous, N a standby that does not stream, - stopped, x
-    // away.
+    // One letter per server: P primary, S synchronous, A asynchronous, N standby that does not stream, - stopped, x offline.
     [Theory]
     [InlineData("healthy", "SPA")]
     [InlineData("healthy-again", "APS")]
     [InlineData("migration-00", "SPA")]
     // It is being demoted, and its status says primary until it is stopped.
     [InlineData("migration-02", "SPA")]
-    // Nobody: the old one is stopped and its data-status still says LATEST, then the next one says it before its promotion.
+    // No primary. The data-status is still LATEST on the stopped one, then already LATEST on its unpromoted successor.
     [InlineData("migration-03", "N-A")]
     [InlineData("migration-07", "N-N")]
     [InlineData("migration-08", "P-N")]
@@ -21,14 +20,14 @@ public sealed class PacemakerRolesTests
     [InlineData("migrated-unmigrated", "P-S")]
     [InlineData("primary-cut-majority-side", "xNP")]
     [InlineData("primary-cut-healed", "NSP")]
-    // Its host is gone, and LATEST is still what stands of it.
+    // Its host is down, but its data-status is still LATEST.
     [InlineData("primary-host-off-just-noticed", "ASx")]
     [InlineData("primary-host-off-settled", "APx")]
     [InlineData("primary-postmaster-killed", "P-A")]
     [InlineData("sync-host-off-just-noticed", "xPA")]
     [InlineData("sync-host-off-settled", "xPS")]
     [InlineData("sync-node-in-standby", "SP-")]
-    public void Roles_are_those_of_the_servers_that_run(string recorded, string roles)
+    public void Only_running_servers_have_a_role(string recorded, string roles)
     {
         var read = PacemakerRoles.Of(RecordedCib.Parse(recorded));
 
@@ -39,7 +38,7 @@ public sealed class PacemakerRolesTests
     }
 
     [Fact]
-    public void Without_quorum_nobody_is_believed()
+    public void Reading_roles_without_quorum_fails()
     {
         var refused = Assert.Throws<PgClusterException>(() => PacemakerRoles.Of(RecordedCib.Parse("primary-cut-minority-side")));
 
@@ -47,7 +46,7 @@ public sealed class PacemakerRolesTests
     }
 
     [Fact]
-    public void A_role_that_nobody_has_is_no_error()
+    public void A_vacant_role_is_not_an_error()
     {
         var roles = PacemakerRoles.Of(RecordedCib.Parse("sync-node-in-standby"));
 
@@ -65,7 +64,7 @@ public sealed class PacemakerRolesTests
     }
 
     [Fact]
-    public void Two_primaries_are_said()
+    public void Two_primaries_are_reported_as_split_brain()
     {
         var refused = Assert.Throws<PgClusterException>(
             () => PacemakerRoles.Of(Cib.Parse(RecordedCib.Read("healthy").Replace("HS:sync", "PRI", StringComparison.Ordinal))));
@@ -78,7 +77,7 @@ public sealed class PacemakerRolesTests
     [InlineData("")]
     [InlineData("Postgresql")]
     [InlineData("msPostgresql")]
-    public void The_resource_is_found_by_itself_by_its_name_and_by_that_of_its_clone(string name) =>
+    public void The_resource_is_found_automatically_or_by_its_own_or_its_parent_name(string name) =>
         Assert.Equal(
             new PgsqlResource("Postgresql", "msPostgresql", "/var/lib/postgresql/tmp", "/var/lib/postgresql/main") { IsSynchronous = true },
             PacemakerRoles.Of(RecordedCib.Parse("healthy"), new PacemakerConfig { Resource = name }).Resource);
@@ -124,9 +123,9 @@ public sealed class PacemakerRolesTests
     private static string? NameOf(PacemakerRoles roles, char letter) => roles.Servers.FirstOrDefault(s => Letter(s) == letter)?.Node.Name;
 
     [Fact]
-    public void A_selector_of_the_operator_s_says_who_is_who_of_the_nodes_that_are_online()
+    public void A_custom_XPath_selects_roles_among_online_nodes()
     {
-        // As pgsql-cluster-manager looks for it: a value that outlives its node.
+        // pgsql-cluster-manager selects by this attribute, which remains after its node goes offline.
         var latest = new PacemakerConfig { PrimaryXpath = "/cib/configuration/nodes/node[instance_attributes/nvpair[@value='LATEST']]" };
         var streaming =
             new PacemakerConfig { SynchronousXpath = "/cib/configuration/nodes/node[instance_attributes/nvpair[@value='STREAMING|SYNC']]" };

@@ -3,9 +3,7 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>
-/// What is asked of the tools, by scripts that stand in for them; the tools themselves are in tests/Integration/Pacemaker.
-/// </summary>
+/// <summary>Checks the command lines with stub scripts. tests/Integration/Pacemaker runs the real tools.</summary>
 public sealed class PacemakerToolsTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("pacemaker-tools").FullName;
@@ -17,7 +15,7 @@ public sealed class PacemakerToolsTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public async Task An_id_is_resolved_by_corosync_and_anything_else_is_refused_before_it_is_asked()
+    public async Task A_node_id_is_validated_and_then_resolved_by_corosync()
     {
         Script("corosync-cfgtool", "printf '172.17.0.4\\n'");
 
@@ -35,7 +33,7 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public async Task An_id_that_corosync_says_nothing_of_has_no_address()
+    public async Task An_id_without_an_address_in_corosync_is_an_error()
     {
         Script("corosync-cfgtool", "exit 0");
 
@@ -45,12 +43,12 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_tool_that_is_not_there_is_named() =>
+    public async Task A_missing_tool_is_reported() =>
         Assert.Equal(
             Reason.MissingProgram, (await Assert.ThrowsAsync<PgClusterException>(() => Tools().GetAddressAsync("1", Token))).Reason);
 
     [Fact]
-    public async Task A_query_that_fails_says_why()
+    public async Task A_failed_query_reports_the_exit_code_and_error_output()
     {
         Script("cibadmin", "echo oops >&2; exit 102");
 
@@ -60,7 +58,7 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_query_that_hangs_ends_in_its_budget()
+    public async Task A_hanging_query_times_out()
     {
         Script("cibadmin", "exec sleep 60");
 
@@ -70,7 +68,7 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_move_names_the_promoted_role_as_the_installed_version_does()
+    public async Task A_move_falls_back_to_the_master_option_of_older_versions()
     {
         Script("crm_resource", "case \"$*\" in *--promoted*) exit 64;; esac");
 
@@ -84,7 +82,7 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public async Task Every_order_is_one_call_and_reads_nothing_as_a_shell_would()
+    public async Task Every_command_is_one_call_without_shell_expansion()
     {
         Script("crm_resource", "");
         Script("crm_attribute", "");
@@ -107,7 +105,7 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_move_is_rehearsed_on_a_copy()
+    public async Task A_move_is_simulated_on_a_copy_of_the_CIB()
     {
         Script("cibadmin", "echo '<cib/>'");
         Script("crm_resource", "cp \"$CIB_file\" \"$0.copy\"");
@@ -122,7 +120,7 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public async Task What_the_monitor_tells_its_agent_is_told_until_it_ends()
+    public async Task Monitor_notifications_are_streamed_until_the_monitor_exits()
     {
         Script("crm_mon", "printf 'drawn\\033[2JTERM=vt100\\nCRM_notify_rsc=pgsql\\nCRM_notify_desc=ok\\nCRM_notify_desc=not running\\n'");
 
@@ -137,7 +135,7 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public void The_lock_file_is_made_found_and_removed()
+    public void The_lock_file_is_created_found_and_removed()
     {
         var tools = Tools();
         Assert.False(tools.HasLockFile(_directory));

@@ -11,7 +11,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>A cluster of three some of whose agents are pgsql-cluster-manager's; pg01 is the primary and pg03 synchronous.</summary>
+/// <summary>Three nodes, some with the agent of pgsql-cluster-manager. pg01 is the primary, and pg03 is synchronous.</summary>
 public sealed class PgcmNodesTests
 {
     private static readonly Lsn Written = new(0x3000100);
@@ -61,7 +61,7 @@ public sealed class PgcmNodesTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_standby_with_their_agent_is_what_the_primary_s_agent_sees_of_it()
+    public async Task The_status_of_a_pgcm_standby_comes_from_the_agent_of_the_primary()
     {
         var nodes = await ObserveAsync("pg02", "pg03");
 
@@ -75,7 +75,7 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task Where_the_primary_says_that_nobody_of_that_name_streams_an_old_status_is_not_believed()
+    public async Task A_stale_Pacemaker_status_is_ignored_if_the_primary_does_not_list_the_standby()
     {
         Answers("pg01", Primary() with { Standbys = [] });
         var node = (await ObserveAsync("pg02", "pg03"))[2].Node;
@@ -85,7 +85,7 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task A_primary_with_their_agent_is_Pacemaker_s_and_so_is_who_is_synchronous()
+    public async Task With_a_pgcm_primary_the_roles_come_from_Pacemaker()
     {
         var nodes = await ObserveAsync("pg01", "pg02");
 
@@ -98,7 +98,7 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task Without_an_agent_of_ours_nothing_is_known_and_there_is_no_plan_but_what_to_do()
+    public async Task A_failover_without_any_PgCluster_agent_is_refused_with_a_remedy()
     {
         var assessment = await AssessAsync(new FailoverRequest(), "pg01", "pg02", "pg03");
 
@@ -113,7 +113,7 @@ public sealed class PgcmNodesTests
     [InlineData("pg03")]
     [InlineData("pg02", "pg03")]
     [InlineData("pg02")]
-    public async Task Our_primary_moves_to_the_synchronous_standby_whoever_its_agent_is(params string[] theirs)
+    public async Task A_failover_targets_the_synchronous_standby_regardless_of_its_agent(params string[] theirs)
     {
         var plan = (await AssessAsync(new FailoverRequest(), theirs));
 
@@ -127,14 +127,14 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task Their_primary_moves_too_and_what_nobody_sees_there_is_a_warning()
+    public async Task A_failover_from_a_pgcm_primary_warns_of_the_checks_that_cannot_run()
     {
         var plan = (await AssessAsync(new FailoverRequest(), "pg01", "pg02"));
 
         Assert.Null(plan.Refusal);
         Assert.Equal(["lock", "recheck", "move", "promote", "publish", "clear", "settle"], plan.Steps.Select(s => s.Name));
 
-        // Nobody removes its lock file.
+        // The plan does not wait for pg01, because pgcm does not remove its lock file.
         Assert.Equal("pg02", plan.Steps[^1].Node);
         Assert.All(
             plan.Checks.Where(c => c.Name is "Slots" or "Archiver" or "PauseBlockers" or "AgentOfOurs"),
@@ -147,7 +147,7 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task Nobody_but_the_synchronous_standby_is_a_target_there_either()
+    public async Task Only_the_synchronous_standby_is_a_valid_target()
     {
         Assert.Equal(
             Reason.TargetNotEligible, (await AssessAsync(new FailoverRequest { Target = "pg02" }, "pg02", "pg03")).Refusal!.Reason);
@@ -161,7 +161,7 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task A_pooler_that_nobody_sees_is_paused_and_warned_of_and_its_proxy_is_not_asked_for()
+    public async Task A_pgcm_pooler_is_paused_with_a_warning_and_without_a_proxy_check()
     {
         var keeper = Substitute.For<IPoolerAgent>();
         keeper.GetAsync(Token).ReturnsForAnyArgs(
@@ -179,7 +179,7 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task The_move_is_asked_of_whichever_agent_is_ours_and_a_refusal_of_ours_stands()
+    public async Task A_move_is_sent_to_any_PgCluster_agent_and_its_refusal_is_final()
     {
         var (theirs, ours) = (Substitute.For<IPacemakerAgent>(), Substitute.For<IPacemakerAgent>());
         var agents = new PacemakerAgents(name => name == "pg02" ? ours : theirs, _config);
@@ -199,7 +199,7 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task The_checkup_warns_of_their_agents_and_looks_at_their_servers()
+    public async Task The_health_check_warns_of_pgcm_agents_and_checks_their_servers()
     {
         Script("pg02", "pg03");
         var view = await new ClusterObserver(Scopes.Of(_store, _peers, _config)).ObserveAsync(Token);
@@ -211,7 +211,7 @@ public sealed class PgcmNodesTests
     }
 
     [Fact]
-    public async Task A_node_with_their_agent_is_well_when_its_server_answers()
+    public async Task A_pgcm_node_is_healthy_when_its_server_responds()
     {
         Script("pg02");
         _peers.PostgresAnswersAsync("10.0.0.2", 5432, Arg.Any<CancellationToken>()).Returns(true);

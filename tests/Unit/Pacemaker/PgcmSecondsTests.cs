@@ -11,6 +11,6 @@ public sealed class PgcmSecondsTests
     [InlineData(4.001, 5)]
     [InlineData(25, 25)]
     [InlineData(1e11, int.MaxValue)]
-    public void Pgcm_is_given_whole_seconds_and_never_less_than_was_asked_for(double seconds, int expected) =>
+    public void Durations_for_pgcm_are_rounded_up_to_whole_seconds(double seconds, int expected) =>
         Assert.Equal(expected, PgcmPoolerAgent.Seconds(TimeSpan.FromSeconds(seconds)));
 }

@@ -2,7 +2,7 @@ using PgCluster.Engine.Managers.Pacemaker;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>What <c>cibadmin --query --local</c> printed on real three-node clusters (Pacemaker 2.1.5, ocf:heartbeat:pgsql).</summary>
+/// <summary>The output of <c>cibadmin --query --local</c> on real three-node clusters (Pacemaker 2.1.5, ocf:heartbeat:pgsql).</summary>
 internal static class RecordedCib
 {
     public static string Read(string name)

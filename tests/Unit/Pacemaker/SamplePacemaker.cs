@@ -5,15 +5,13 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
-/// <summary>
-/// The sound cluster of <see cref="SampleView"/> under Pacemaker, to change in one place: pg01 is the primary and pg03 synchronous.
-/// </summary>
+/// <summary>The healthy cluster of <see cref="SampleView"/> under Pacemaker. pg01 is the primary, and pg03 is synchronous.</summary>
 internal static class SamplePacemaker
 {
     public static ClusterView Sound() =>
         (SampleView.Sound() with { Manager = Scopes.Manager(ClusterManager.Pacemaker), Leader = null }).Seen(p => p);
 
-    /// <summary>The same with every agent seeing Pacemaker otherwise.</summary>
+    /// <summary>Changes the Pacemaker report of every agent.</summary>
     public static ClusterView Seen(this ClusterView view, Func<PacemakerReport, PacemakerReport> change) => view with
     {
         Nodes = [.. view.Nodes.Select(n => n with { Manager = change(n.Pacemaker ?? Report()) })],

@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 public sealed class TransitionSummaryTests
 {
     [Fact]
-    public void Only_what_would_be_done_is_taken()
+    public void Only_the_actions_of_the_transition_summary_are_read()
     {
         const string Output = """
             Current cluster status:
@@ -29,5 +29,5 @@ public sealed class TransitionSummaryTests
     [InlineData("")]
     [InlineData("Transition Summary:\n")]
     [InlineData("Transition Summary:\n\nUsing the original execution date")]
-    public void Nothing_is_nothing(string output) => Assert.Empty(TransitionSummary.Read(output));
+    public void An_empty_summary_has_no_actions(string output) => Assert.Empty(TransitionSummary.Read(output));
 }

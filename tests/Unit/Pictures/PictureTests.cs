@@ -21,7 +21,7 @@ public sealed class PictureTests
     };
 
     [Fact]
-    public void Bars_stand_where_their_steps_ran() => Assert.Equal(
+    public void Bars_are_positioned_by_the_times_of_their_steps() => Assert.Equal(
         """
         lock    ██░░░░░░        2 s
         pause     █░░░░░       0 ms
@@ -33,7 +33,7 @@ public sealed class PictureTests
         new OperationTimeline(Failover).ToBars(38));
 
     [Fact]
-    public void Roles_claim_only_what_the_steps_prove()
+    public void Role_lanes_show_only_roles_that_the_steps_prove()
     {
         Assert.Equal(["a: primary changing down changing standby", "b: standby changing primary"], Roles(Failover));
         Assert.Equal(
@@ -48,7 +48,7 @@ public sealed class PictureTests
     }
 
     [Fact]
-    public void A_tree_shows_cascades_a_second_primary_and_a_circle()
+    public void A_tree_shows_cascades_a_second_primary_and_a_cycle()
     {
         ClusterNode[] nodes = [Node("c", "b"), Node("b", "a"), Node("a", null), Node("d", null), Node("x", "y"), Node("y", "x")];
         var pooler = new PoolerInfo { Cluster = "shop", Name = "p", Host = "p", Port = 2, PointsTo = "a:1", State = PoolerState.Active };
@@ -79,7 +79,7 @@ public sealed class PictureTests
     }
 
     [Fact]
-    public void Text_of_others_is_neither_markup_nor_an_escape_sequence()
+    public void User_text_is_escaped_for_HTML_and_terminals()
     {
         const string Text = "'><i>{0}";
         var report = Failover with
@@ -99,7 +99,7 @@ public sealed class PictureTests
     }
 
     [Fact]
-    public void A_month_begins_with_the_last_primary_and_counts_a_handover_once()
+    public void A_month_begins_with_the_last_primary_and_counts_a_drain_once()
     {
         var back = Failover with { StartedAt = March.AddDays(10), OldPrimary = "b", NewPrimary = "a" };
         OperationReport[] history =
@@ -123,7 +123,7 @@ public sealed class PictureTests
     }
 
     [Fact]
-    public void A_day_of_commits_keeps_their_places_in_bounded_memory()
+    public void A_day_of_commits_keeps_its_timing_in_bounded_memory()
     {
         var series = new CommitSeries(March);
         series.Add(100);

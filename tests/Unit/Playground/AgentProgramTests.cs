@@ -9,7 +9,7 @@ public sealed class AgentProgramTests
     [InlineData(0b110_100_000, 0b111_101_000)]
     [InlineData(0b111_100_100, 0b111_100_100)]
     [InlineData(0b111_101_101, 0b111_101_101)]
-    public void A_program_without_any_execute_bit_may_be_run_by_those_who_may_read_it(int before, int after)
+    public void A_program_without_execute_bits_gets_one_for_each_read_bit(int before, int after)
     {
         if (OperatingSystem.IsWindows())
         {
@@ -31,7 +31,7 @@ public sealed class AgentProgramTests
     }
 
     [Fact]
-    public void One_that_only_somebody_else_may_change_is_refused_with_the_remedy()
+    public void A_program_whose_mode_cannot_be_changed_is_refused_with_a_remedy()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "needs a file whose mode nobody may change");
 

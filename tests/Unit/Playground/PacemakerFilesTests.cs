@@ -28,7 +28,7 @@ public sealed class PacemakerFilesTests
     };
 
     [Fact]
-    public void The_first_information_base_is_one_that_is_understood()
+    public void The_initial_CIB_can_be_parsed()
     {
         var cib = Cib.Parse(PacemakerFiles.Cib(State, Paths, "/usr/lib/postgresql/15/bin"));
         Assert.Equal(
@@ -44,7 +44,7 @@ public sealed class PacemakerFilesTests
     }
 
     [Fact]
-    public void Ids_are_unique_and_standbys_find_the_primary_among_all()
+    public void CIB_ids_are_unique_and_standbys_search_all_hosts_for_the_primary()
     {
         var document = XDocument.Parse(PacemakerFiles.Cib(State, Paths, "/usr/lib/postgresql/15/bin"));
         var ids = document.Descendants().Where(e => e.Name.LocalName != "node").Select(e => (string?)e.Attribute("id")).OfType<string>()
@@ -59,7 +59,7 @@ public sealed class PacemakerFilesTests
     }
 
     [Fact]
-    public void Corosync_knows_every_node_by_its_name_and_address()
+    public void The_corosync_configuration_has_the_name_and_address_of_every_node()
     {
         var text = PacemakerFiles.Corosync(State);
         Assert.Contains("    cluster_name: demo\n", text, StringComparison.Ordinal);
@@ -68,7 +68,7 @@ public sealed class PacemakerFilesTests
     }
 
     [Fact]
-    public void The_resource_agent_keeps_the_list_of_synchronous_standbys() =>
+    public void The_synchronous_standby_list_is_left_to_the_resource_agent() =>
         Assert.Equal("", PlaygroundFiles.SynchronousStandbys(State, "pg01"));
 
     [Theory]
@@ -76,11 +76,11 @@ public sealed class PacemakerFilesTests
     [InlineData("haclient:x:107:one\n", "haclient:x:107:one,postgres\n")]
     [InlineData("haclient:x:107:one,postgres,two\n", "haclient:x:107:one,postgres,two\n")]
     [InlineData("haclients:x:1:\n", "haclients:x:1:\n")]
-    public void The_servers_user_may_ask_Pacemaker(string groups, string expected) =>
+    public void The_server_user_is_added_to_the_haclient_group(string groups, string expected) =>
         Assert.Equal(expected, PacemakerFiles.WithMember(groups, "haclient", "postgres"));
 
     [Fact]
-    public void The_resource_agents_functions_are_repaired_where_they_have_the_defect()
+    public void The_OCF_functions_are_patched_only_if_they_have_the_defect()
     {
         Assert.Equal(
             "\t\t${HA_SBIN_DIR}/crm_attribute -p \"$OCF_RESOURCE_INSTANCE\" \"$@\"\n",
@@ -89,7 +89,7 @@ public sealed class PacemakerFilesTests
     }
 
     [Fact]
-    public void The_state_file_says_what_manages_and_one_without_a_word_is_native()
+    public void The_state_file_records_the_manager_and_defaults_to_native()
     {
         var directory = Directory.CreateTempSubdirectory();
         try

@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Unit.Playground;
 public sealed class PlaygroundCommandTests
 {
     [Fact]
-    public void Of_an_option_that_is_set_twice_the_last_value_counts() => Assert.Equal(
+    public void The_last_value_of_a_repeated_option_wins() => Assert.Equal(
         new Dictionary<string, string> { ["leader.ttl"] = "4s", ["a"] = "b=c" },
         PlaygroundCommand.ReadSettings(["leader.ttl=3s", "a=b=c", "leader.ttl=4s"]));
 

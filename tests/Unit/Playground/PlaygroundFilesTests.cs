@@ -22,11 +22,11 @@ public sealed class PlaygroundFilesTests
     };
 
     [Fact]
-    public void Its_etcd_forgets_old_revisions() =>
+    public void Etcd_runs_with_automatic_compaction() =>
         Assert.Contains("--auto-compaction-retention=1h", EtcdArguments.Of(State.Etcd, State.Etcd[0], "data", "token"));
 
     [Fact]
-    public void The_cluster_file_reads_back_with_everything_in_it()
+    public void The_generated_cluster_file_loads_with_all_its_values()
     {
         var directory = Directory.CreateTempSubdirectory();
         try
@@ -76,7 +76,7 @@ public sealed class PlaygroundFilesTests
     [Theory]
     [InlineData("pg01", """ANY 1 ("pg02", "pg03")""")]
     [InlineData("pg03", """ANY 1 ("pg01", "pg02")""")]
-    public void Every_server_waits_for_one_of_the_others(string server, string expected)
+    public void Each_server_lists_the_others_as_synchronous_standbys(string server, string expected)
     {
         Assert.Equal(expected, PlaygroundFiles.SynchronousStandbys(State, server));
         Assert.Equal("", PlaygroundFiles.SynchronousStandbys(State with { Synchronous = false }, server));
@@ -93,7 +93,7 @@ public sealed class PlaygroundFilesTests
     }
 
     [Fact]
-    public void The_first_ini_leads_to_the_first_primary()
+    public void The_initial_pooler_configuration_points_to_the_first_primary()
     {
         var config = new ClusterConfig { Name = "demo", Leader = new() { Ttl = TimeSpan.FromSeconds(3) } };
         var template = PlaygroundFiles.PoolerTemplate(State, Paths, State.Poolers[1], config);
@@ -106,7 +106,7 @@ public sealed class PlaygroundFilesTests
     }
 
     [Fact]
-    public void The_state_file_reads_back()
+    public void The_state_file_round_trips()
     {
         var directory = Directory.CreateTempSubdirectory();
         try

@@ -35,7 +35,7 @@ public sealed class ConnectionStringTests
         "Host=10.0.0.11:6432,[fd00::12]:6433;Database=shop;Username=app;SSL Mode=VerifyFull;Root Certificate=/etc/ssl/shop.pem;Timeout=2;"
         + "Command Timeout=0;Cancellation Timeout=-1;GSS Encryption Mode=Disable;Tcp Keepalive=true;Tcp Keepalive Time=2;"
         + "Tcp Keepalive Interval=1;No Reset On Close=true;Max Auto Prepare=0")]
-    public void It_lists_all_poolers_with_timeouts(ClientDriver driver, string expected) =>
+    public void The_connection_string_lists_all_poolers_and_sets_timeouts(ClientDriver driver, string expected) =>
         Assert.Equal(expected, ClientConnectionString.Build(driver, Config, Login));
 
     [Theory]
@@ -86,7 +86,7 @@ public sealed class ConnectionStringTests
     [InlineData(0, "session", true)]
     [InlineData(0, "transaction", false)]
     [InlineData(null, "transaction", false)]
-    public void Prepared_statements_stay_on_only_when_every_pooler_keeps_them(int? limit, string mode, bool stayOn)
+    public void Prepared_statements_stay_enabled_only_if_every_pooler_supports_them(int? limit, string mode, bool stayOn)
     {
         PoolerInfo[] poolers = [Pooler("a"), Pooler("b", limit) with { PoolMode = mode }];
 

@@ -5,7 +5,7 @@ using PgCluster.Engine.Ports;
 
 namespace PgCluster.Tests.Unit.Poolers;
 
-/// <summary>A pooler console that keeps the port's promises and does what a test tells it to.</summary>
+/// <summary>A scriptable pooler console that follows the contract of the interface.</summary>
 internal sealed class FakeConsole : IPoolerConsole
 {
     private readonly Channel<string> _calls = Channel.CreateUnbounded<string>();
@@ -13,10 +13,10 @@ internal sealed class FakeConsole : IPoolerConsole
 
     public bool Paused => _paused;
 
-    /// <summary>What a pause does before it is reached.</summary>
+    /// <summary>Runs before a pause takes effect.</summary>
     public Func<CancellationToken, Task> OnPause { get; set; } = _ => Task.CompletedTask;
 
-    /// <summary>What a resume does before it is done; it may fail.</summary>
+    /// <summary>Runs before a resume takes effect, and may fail.</summary>
     public Func<CancellationToken, Task> OnResume { get; set; } = _ => Task.CompletedTask;
 
     public Func<CancellationToken, Task> OnReload { get; set; } = _ => Task.CompletedTask;
@@ -57,7 +57,7 @@ internal sealed class FakeConsole : IPoolerConsole
 
     public Task EndPauseAsync(CancellationToken cancellationToken) => ResumeAsync(cancellationToken);
 
-    /// <summary>What it says of a configuration that it has read in part.</summary>
+    /// <summary>The message that a reload returns for a partly loaded configuration.</summary>
     public string? Complaint { get; set; }
 
     public async Task<string?> ReloadAsync(CancellationToken cancellationToken)
@@ -101,7 +101,7 @@ internal sealed class FakeConsole : IPoolerConsole
     /// <summary>The next call, in order; fails the test when none comes.</summary>
     public Task<string> NextCallAsync() => _calls.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(20));
 
-    /// <summary>Calls that nobody has asked for.</summary>
+    /// <summary>The calls that the test has not consumed yet.</summary>
     public IReadOnlyList<string> RemainingCalls()
     {
         List<string> calls = [];

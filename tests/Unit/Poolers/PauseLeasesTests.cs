@@ -24,7 +24,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_last_pause_is_remembered_and_both_of_its_ends_are_told()
+    public async Task The_last_pause_is_kept_and_its_start_and_end_are_signaled()
     {
         var told = new List<PoolerPause?>();
         _keeper.Changed = () => told.Add(_keeper.Status.Last);
@@ -41,7 +41,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_must_not_meet_a_pause_is_refused_while_there_is_one_and_holds_the_next_one_back()
+    public async Task WhileServing_is_refused_during_a_pause_and_delays_the_next_pause()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(30), Token);
         var refused = await Assert.ThrowsAsync<PgClusterException>(() => _keeper.WhileServingAsync(() => Task.FromResult(1), Token));
@@ -66,7 +66,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     [InlineData("takeover-02", "takeover-01", PoolerState.Paused)]
     [InlineData("by-hand", "takeover-02", PoolerState.Paused)]
     [InlineData("takeover-01", "upgrade", PoolerState.Paused)]
-    public async Task A_takeover_ends_the_pause_for_an_earlier_term_and_no_other(string held, string ended, PoolerState then)
+    public async Task An_automatic_failover_ends_only_the_pause_of_an_earlier_term(string held, string ended, PoolerState then)
     {
         await _keeper.PauseAsync(held, "me", Seconds(5), Seconds(30), Token);
 
@@ -76,7 +76,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_pause_that_is_given_away_is_another_keepers_to_end()
+    public async Task A_transferred_pause_is_ended_by_the_successor_controller()
     {
         await _keeper.FinishAsync("done", Token);
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(30), Token);
@@ -91,7 +91,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
                 (await Assert.ThrowsAsync<PgClusterException>(() => next.PauseAsync("done", "me", Seconds(5), Seconds(30), Token))).Reason);
             Assert.Equal(Reason.LockHeld, (await Assert.ThrowsAsync<PgClusterException>(() => next.ResumeAsync("b", Token))).Reason);
 
-            // A predecessor's pause is not one that was forgotten.
+            // Recovery does not treat a predecessor's pause as orphaned.
             await next.RecoverAsync(Token);
             Assert.Empty(console.RemainingCalls());
             _time.Advance(Seconds(30));
@@ -106,7 +106,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_pause_that_was_given_away_for_nothing_ends_when_it_should_have()
+    public async Task A_pause_still_expires_after_a_failed_transfer()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(30), Token);
         await _keeper.GiveAwayAsync(Token);
@@ -119,7 +119,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         Assert.Equal("resume", await _console.NextCallAsync());
         Assert.Equal("resumed", await _console.NextCallAsync());
 
-        // Once more is nothing.
+        // A second call has no effect.
         _keeper.TakeBack();
         await _keeper.PauseAsync("b", "me", Seconds(5), Seconds(30), Token);
         await _keeper.GiveAwayAsync(Token);
@@ -131,7 +131,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_pause_that_has_begun_is_given_away_when_it_is_reached()
+    public async Task A_transfer_waits_for_a_pause_in_progress()
     {
         var reached = new TaskCompletionSource();
         _console.OnPause = _ => reached.Task;
@@ -145,7 +145,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_pause_that_was_not_reached_is_none()
+    public async Task A_failed_pause_is_not_recorded()
     {
         _console.OnPause = _ => throw new PgClusterException(Reason.PoolerUnreachable, "gone");
         await Assert.ThrowsAsync<PgClusterException>(() => _keeper.PauseAsync("a", "me", Seconds(5), Seconds(30), Token));
@@ -154,7 +154,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Expiry_0_is_refused_where_a_lease_has_to_end()
+    public async Task A_zero_expiry_is_refused_when_an_expiry_is_required()
     {
         var error = await Assert.ThrowsAsync<PgClusterException>(() => _keeper.PauseAsync("a", "me", Seconds(5), TimeSpan.Zero, Token));
 
@@ -163,7 +163,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pause_is_resumed_when_its_expiry_is_over()
+    public async Task The_pooler_is_resumed_when_the_pause_expires()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(1), Token);
         Assert.Equal("pause", await _console.NextCallAsync());
@@ -178,7 +178,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_pause_that_ended_for_good_is_not_begun_again_by_a_request_that_was_late()
+    public async Task A_late_request_does_not_restart_a_finished_pause()
     {
         await _keeper.PauseAsync("takeover", "winner", Seconds(5), Seconds(25), Token);
         Assert.True(await _keeper.FinishAsync("takeover", Token));
@@ -205,7 +205,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Error_of_the_pooler_comes_out_while_the_deadline_is_open_and_nothing_stays_paused()
+    public async Task A_pooler_error_before_the_timeout_is_propagated_and_the_pooler_is_resumed()
     {
         _console.OnPause = _ => throw new PgClusterException(Reason.PoolerUnreachable, "oops");
 
@@ -218,7 +218,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Timeout_0_is_exceeded_before_it_begins()
+    public async Task A_zero_timeout_fails_immediately_and_resumes_the_pooler()
     {
         _console.OnPause = _ => throw new PgClusterException(Reason.PoolerUnreachable, "oops");
 
@@ -230,7 +230,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pause_that_is_not_reached_in_time_is_lifted()
+    public async Task A_pause_that_times_out_resumes_the_pooler()
     {
         _console.OnPause = token => Task.Delay(Timeout.Infinite, token);
         var pausing = _keeper.PauseAsync("a", "me", Seconds(5), Seconds(25), Token);
@@ -267,7 +267,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     [Fact]
     public async Task A_timer_that_fires_although_its_pause_was_replaced_does_nothing()
     {
-        // The worst case: the callback was on its way already when the timer was disposed.
+        // The worst case: the callback was already queued when the timer was disposed.
         var late = new LateTimers(_time);
         await using var keeper = new PauseLeases("pool1", _console, late, _logger);
         await keeper.PauseAsync("first", "me", Seconds(5), Seconds(25), Token);
@@ -302,7 +302,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Lease_says_who_when_and_until()
+    public async Task A_lease_has_its_holder_creation_time_and_expiry()
     {
         var asked = _time.GetUtcNow();
 
@@ -333,7 +333,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Second_pause_with_the_same_id_extends()
+    public async Task A_second_pause_with_the_same_id_extends_the_lease()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(25), Token);
         _time.Advance(Seconds(20));
@@ -348,7 +348,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Second_pause_right_after_the_first_costs_the_pooler_nothing()
+    public async Task An_immediate_second_pause_sends_no_command_to_the_pooler()
     {
         await _keeper.PauseAsync("a", "agent of pg01", Seconds(5), Seconds(25), Token);
         _time.Advance(Seconds(0.5));
@@ -363,7 +363,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Caller_that_leaves_while_it_extends_does_not_end_the_pause()
+    public async Task Canceling_an_extension_does_not_end_the_pause()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(25), Token);
         _time.Advance(Seconds(2));
@@ -394,7 +394,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Resume_of_another_id_is_refused_and_of_no_id_ends_whatever_is_held()
+    public async Task Resume_refuses_another_id_and_ends_any_pause_without_an_id()
     {
         await _keeper.PauseAsync("a", "alice@ops", Seconds(5), Seconds(25), Token);
 
@@ -409,7 +409,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Resume_of_what_has_ended_is_no_error_and_without_id_still_reaches_the_pooler()
+    public async Task Resume_without_a_pause_succeeds_and_reaches_the_pooler_only_without_an_id()
     {
         Assert.False(await _keeper.ResumeAsync("a", Token));
         Assert.Empty(_console.RemainingCalls());
@@ -433,7 +433,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Caller_that_goes_away_while_the_pause_is_waiting_lifts_it()
+    public async Task Canceling_a_pending_pause_resumes_the_pooler()
     {
         _console.OnPause = token => Task.Delay(Timeout.Infinite, token);
         using var caller = new CancellationTokenSource();
@@ -448,7 +448,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Resume_that_fails_comes_out_and_is_tried_until_it_works()
+    public async Task A_failed_resume_is_reported_and_retried_until_it_succeeds()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(25), Token);
         var broken = true;
@@ -494,7 +494,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_resumes_what_a_predecessor_left_and_keeps_trying()
+    public async Task Recover_resumes_an_orphaned_pause_and_retries_on_failure()
     {
         var attempts = 0;
         _console.OnResume = _ => ++attempts == 1 ? throw new PgClusterException(Reason.PoolerUnreachable, "gone") : Task.CompletedTask;
@@ -519,7 +519,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Dispose_resumes_before_it_returns_and_refuses_what_comes_after()
+    public async Task Dispose_resumes_the_pooler_and_refuses_later_pauses()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), PauseLeases.Longest, Token);
 
@@ -532,7 +532,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Dispose_gives_up_after_ten_seconds_and_says_so()
+    public async Task Dispose_stops_retrying_after_ten_seconds_and_logs_the_failure()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), TimeSpan.FromHours(1), Token);
         _console.OnResume = _ => throw new PgClusterException(Reason.PoolerUnreachable, "gone");
@@ -570,9 +570,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
 
     private static TimeSpan Seconds(double seconds) => TimeSpan.FromSeconds(seconds);
 
-    /// <summary>
-    /// Keeps the callbacks of timers that somebody else than a token source or a delay arms, and lets the test fire them at will.
-    /// </summary>
+    /// <summary>Captures timer callbacks, except those of token sources and delays, so that the test can fire them.</summary>
     private sealed class LateTimers(FakeTimeProvider inner) : TimeProvider
     {
         public List<Action> Expiries { get; } = [];

@@ -22,7 +22,7 @@ public sealed class PgBouncerArgumentsTests
     [InlineData("-d --", "-R -d --")]
     [InlineData("-", "-R -")]
     [InlineData("", "-R")]
-    public void Successor_gets_the_same_arguments_and_takes_over(string arguments, string expected) =>
+    public void The_successor_gets_the_same_arguments_and_the_online_restart_flag(string arguments, string expected) =>
         Assert.Equal(
             expected, string.Join(' ', PgBouncerArguments.ForOnlineRestart(arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries))));
 
@@ -34,6 +34,6 @@ public sealed class PgBouncerArgumentsTests
     [InlineData("-ud a.ini", false)]
     [InlineData("-- -d", false)]
     [InlineData("d.ini", false)]
-    public void Daemon_is_told_by_its_arguments(string arguments, bool expected) =>
+    public void Daemon_mode_is_detected_from_the_arguments(string arguments, bool expected) =>
         Assert.Equal(expected, PgBouncerArguments.RunInBackground(arguments.Split(' ')));
 }

@@ -43,7 +43,7 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Renders_reloads_confirms_and_says_how_far_it_is()
+    public async Task A_new_primary_is_applied_by_a_reload_and_its_revision_is_reported()
     {
         Publish("10.0.0.1:6000", 4);
         var running = RunAsync(Token);
@@ -61,7 +61,7 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Failed_attempt_is_repeated_after_the_retry_interval_for_ever()
+    public async Task A_failed_attempt_is_retried_at_each_retry_interval()
     {
         _config.Error = new PgClusterException(Reason.InvalidConfiguration, "no template");
         Publish("10.0.0.1", 4);
@@ -89,7 +89,7 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pooler_that_reads_its_configuration_in_part_has_followed_and_is_asked_until_it_reads_all()
+    public async Task A_partial_reload_counts_as_applied_and_is_retried_until_complete()
     {
         _console.Complaint = "RELOAD failed";
         Publish("10.0.0.1", 4);
@@ -107,7 +107,7 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Newer_value_takes_the_place_of_the_one_being_retried_at_once()
+    public async Task A_newer_value_immediately_replaces_the_one_being_retried()
     {
         _config.Refuse = new PrimaryAddress("10.0.0.1", 5432);
         Publish("10.0.0.1", 4);
@@ -190,7 +190,7 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Only_an_unreadable_key_is_kept_as_error()
+    public async Task An_unreadable_key_is_reported_as_an_error_and_not_applied()
     {
         Publish("", 5);
         _values.Writer.Complete();
@@ -207,7 +207,7 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
     [InlineData("orders", null, null)]
     [InlineData("orders", "no template", "no template")]
     [InlineData("invoices", null, "the pooler also serves app, which would be repointed together with invoices")]
-    public async Task Announced_redirect_is_tried_on_paper_and_not_followed(string source, string? objection, string? expected)
+    public async Task A_pending_redirect_is_validated_but_not_applied(string source, string? objection, string? expected)
     {
         var redirect = new Redirect(Guid.NewGuid(), RedirectState.Pending, "db.new", 5433, source, source);
         _config.Objection = objection;
@@ -221,7 +221,7 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Redirect_in_force_is_followed_and_what_was_rehearsed_is_over()
+    public async Task An_active_redirect_is_applied_and_clears_the_dry_run()
     {
         var redirect = new Redirect(Guid.NewGuid(), RedirectState.Pending, "db.new", 5433, "orders", "orders");
         var running = RunAsync(Token);

@@ -29,7 +29,7 @@ public sealed class PoolerProbeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Active_pooler_is_a_full_row()
+    public async Task An_active_pooler_is_reported_with_all_details()
     {
         _console.Counts = new PoolerCounts(3, 2, 1, "transaction", "1.18.0");
 
@@ -66,7 +66,7 @@ public sealed class PoolerProbeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pause_of_ours_is_shown_with_its_lease()
+    public async Task A_pause_by_the_controller_is_shown_with_its_lease()
     {
         var lease = await _keeper.PauseAsync("x", "me", TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(25), Token);
 
@@ -77,7 +77,7 @@ public sealed class PoolerProbeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pause_that_is_waiting_is_shown_as_such()
+    public async Task A_pending_pause_is_shown_as_Pausing()
     {
         var release = new TaskCompletionSource();
         _console.OnPause = _ => release.Task;
@@ -90,7 +90,7 @@ public sealed class PoolerProbeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pause_of_somebody_else_is_shown_without_a_lease()
+    public async Task An_external_pause_is_shown_without_a_lease()
     {
         _console.Databases = () => [Database("a"), Database("b") with { Paused = true }];
 
@@ -102,7 +102,7 @@ public sealed class PoolerProbeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_no_database_shows_is_seen_too()
+    public async Task A_global_pause_and_obstacles_to_pausing_are_reported()
     {
         _console.Sight = sight => sight with { IsPaused = true };
         var paused = await _probe.ProbeAsync(Token);
@@ -123,7 +123,7 @@ public sealed class PoolerProbeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pooler_that_does_not_answer_is_a_row()
+    public async Task An_unresponsive_pooler_is_reported_as_unreachable()
     {
         _console.Databases = () => throw new PgClusterException(Reason.PoolerUnreachable, "connection refused");
 

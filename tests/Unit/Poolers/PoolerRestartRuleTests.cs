@@ -27,7 +27,7 @@ public sealed class PoolerRestartRuleTests
     private static readonly PoolerProcess Keeper = new(200, "/usr/bin/pgcluster", [], 26, "pgcluster-proxy@app.service", 4096, "");
 
     [Fact]
-    public void Sound_pooler_may_be_restarted_and_is_found_by_its_socket()
+    public void A_healthy_pooler_may_be_restarted_and_is_found_by_its_socket()
     {
         Assert.Null(PoolerRestartRule.ObjectionOf("app", Sound, mayDrop: false));
         Assert.Null(PoolerRestartRule.ObjectionOf("app", Sound, Process, Keeper));
@@ -37,14 +37,14 @@ public sealed class PoolerRestartRuleTests
     [Theory]
     [InlineData("", "unix_socket_dir")]
     [InlineData("@pg", "abstract")]
-    public void Without_a_socket_in_the_file_system_it_may_not(string directory, string word) =>
+    public void A_restart_requires_a_socket_in_the_file_system(string directory, string word) =>
         AssertRefused(
             PoolerRestartRule.ObjectionOf(
                 "app", Sound with { Settings = new Dictionary<string, string> { ["unix_socket_dir"] = directory } }, mayDrop: true),
             word);
 
     [Fact]
-    public void Paused_or_disabled_it_may_not()
+    public void A_paused_or_disabled_pooler_cannot_be_restarted()
     {
         AssertRefused(
             PoolerRestartRule.ObjectionOf("app", Sound with { Databases = [Database("one") with { Paused = true }] }, mayDrop: true),
@@ -61,11 +61,11 @@ public sealed class PoolerRestartRuleTests
     [InlineData("1.26.0", "1.25.2", true)]
     [InlineData("", "2.0", true)]
     [InlineData("", "", false)]
-    public void Connections_are_handed_over_where_both_versions_can(string runs, string installed, bool rolls) =>
+    public void An_online_restart_requires_support_in_both_versions(string runs, string installed, bool rolls) =>
         Assert.Equal(!rolls, PoolerRestartRule.SupportsOnlineRestart(runs, installed));
 
     [Fact]
-    public void Rolling_needs_a_version_that_waits_and_another_process_on_the_port()
+    public void A_rolling_restart_requires_a_supported_version_and_a_shared_port()
     {
         Assert.Null(PoolerRestartRule.ObjectionToRolling("app", "1.23.0", sharesPort: true));
         AssertRefused(PoolerRestartRule.ObjectionToRolling("app", "1.22.1", sharesPort: true), "1.22.1 has no rolling restart");
@@ -75,7 +75,7 @@ public sealed class PoolerRestartRuleTests
     [Theory]
     [InlineData("IntervalStyle", false)]
     [InlineData("IntervalStyle, search_path", true)]
-    public void Settings_that_clients_would_lose_need_force(string tracked, bool refused)
+    public void Losing_tracked_client_parameters_requires_Force(string tracked, bool refused)
     {
         var look = Sound with { Settings = new Dictionary<string, string>(Sound.Settings) { ["track_extra_parameters"] = tracked } };
 
@@ -85,7 +85,7 @@ public sealed class PoolerRestartRuleTests
     }
 
     [Fact]
-    public void Clients_that_would_be_lost_need_force()
+    public void Losing_clients_or_prepared_statements_requires_Force()
     {
         AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound with { Dropped = 1 }, mayDrop: false), "1 of its 2 clients");
         AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound with { WithPrepared = 2 }, mayDrop: false), "2 of its 2 clients");
@@ -93,14 +93,14 @@ public sealed class PoolerRestartRuleTests
     }
 
     [Fact]
-    public void Of_another_user_it_may_be_restarted_by_root_only()
+    public void Only_root_may_restart_the_pooler_of_another_user()
     {
         Assert.Null(PoolerRestartRule.ObjectionOf("app", Sound, Process, Keeper with { UserId = 0 }));
         Assert.Equal(Reason.AccessDenied, PoolerRestartRule.ObjectionOf("app", Sound, Process, Keeper with { UserId = 1000 })?.Reason);
     }
 
     [Fact]
-    public void Service_of_systemd_is_left_to_it_unless_it_is_the_keepers_own()
+    public void A_pooler_in_another_systemd_unit_than_its_controller_is_not_restarted()
     {
         AssertRefused(
             PoolerRestartRule.ObjectionOf("app", Sound, Process with { Unit = "pgbouncer.service" }, Keeper),
@@ -109,7 +109,7 @@ public sealed class PoolerRestartRuleTests
     }
 
     [Fact]
-    public void What_the_new_process_would_lack_is_in_the_way()
+    public void A_restart_is_refused_if_the_process_environment_cannot_be_reproduced()
     {
         AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound, Process with { Pid = 1 }, Keeper), "container");
         AssertRefused(PoolerRestartRule.ObjectionOf("app", Sound, Process with { OpenFiles = 5000 }, Keeper), "LimitNOFILE");
@@ -120,7 +120,7 @@ public sealed class PoolerRestartRuleTests
     }
 
     [Fact]
-    public void What_is_otherwise_afterwards_is_named_with_both_values()
+    public void Changes_after_a_restart_are_reported_with_both_values()
     {
         var after = Sound with
         {

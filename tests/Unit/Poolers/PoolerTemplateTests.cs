@@ -30,7 +30,7 @@ public sealed class PoolerTemplateTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_template_that_was_sound_is_looked_at_anew_when_it_or_what_it_includes_changes(bool isIncluded)
+    public async Task A_valid_template_is_checked_again_when_it_or_an_included_file_changes(bool isIncluded)
     {
         var included = Path.Combine(_directory.FullName, "included.ini");
         await File.WriteAllTextAsync(included, "", Token);
@@ -70,7 +70,7 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("[pgbouncer]\nignore_startup_parameters = options\n")]
     [InlineData("[pgbouncer]\n;ignore_startup_parameters = extra_float_digits\n")]
     [InlineData("[pgbouncer]\nignore_startup_parameters = no_extra_float_digits\n")]
-    public async Task Template_that_would_turn_drivers_away_is_refused_by_name(string text)
+    public async Task A_template_that_does_not_ignore_extra_float_digits_is_refused(string text)
     {
         var error = await Assert.ThrowsAsync<PgClusterException>(() => RenderAsync(text));
 
@@ -87,7 +87,7 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("'host'")]
     [InlineData("a,b")]
     [InlineData("")]
-    public async Task Value_that_would_write_other_settings_is_refused(string host)
+    public async Task A_value_that_would_inject_settings_is_refused(string host)
     {
         var error = await Assert.ThrowsAsync<PgClusterException>(
             () => RenderAsync("a = host={{.Host}}" + Tail, new PrimaryAddress(host, 5432)));
@@ -129,7 +129,7 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("host={{.Host}} dbname='{{.Database}}'", "orders", "a b", "special meaning")]
     [InlineData("host={{.Host}} dbname={{.Database}}_1", "orders", "a b", "special meaning")]
     [InlineData("host={{.Hots}}", "orders", "orders", "line 1")]
-    public async Task Redirect_that_the_template_cannot_follow_is_objected_to(
+    public async Task A_redirect_that_the_template_cannot_express_is_refused(
         string entry, string configured, string database, string? expected)
     {
         await File.WriteAllTextAsync(Template, "a = " + entry + Tail, Token);
@@ -150,7 +150,7 @@ public sealed class PoolerTemplateTests : IDisposable
     }
 
     [Fact]
-    public async Task New_file_is_readable_by_all_and_nothing_is_left_beside_it()
+    public async Task A_new_file_is_world_readable_and_leaves_no_temporary_file()
     {
         await WriteAsync();
 
@@ -161,7 +161,7 @@ public sealed class PoolerTemplateTests : IDisposable
     }
 
     [Fact]
-    public async Task Mode_of_the_file_replaced_is_kept_and_so_is_a_link_to_it()
+    public async Task Replacing_a_file_keeps_its_mode_and_symbolic_link()
     {
         var real = Path.Combine(_directory.CreateSubdirectory("real").FullName, "real.ini");
         await File.WriteAllTextAsync(real, "old", Token);
@@ -175,13 +175,13 @@ public sealed class PoolerTemplateTests : IDisposable
         Assert.Equal("a = host=db.prod" + Tail, await File.ReadAllTextAsync(real, Token));
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead, File.GetUnixFileMode(real));
 
-        // Replaced, not overwritten: who had the old file open still reads the old one, whole.
+        // The file is replaced, not overwritten, so an open handle still reads the complete old content.
         using var reader = new StreamReader(before);
         Assert.Equal("old", await reader.ReadToEndAsync(Token));
     }
 
     [Fact]
-    public async Task File_that_is_right_already_is_not_touched()
+    public async Task An_unchanged_file_is_not_rewritten()
     {
         await WriteAsync();
         var stamp = new DateTime(2020, 1, 1, 0, 0, 0, DateTimeKind.Utc);
@@ -193,7 +193,7 @@ public sealed class PoolerTemplateTests : IDisposable
     }
 
     [Fact]
-    public async Task Directory_that_is_not_there_is_an_error_with_the_path()
+    public async Task A_missing_directory_is_an_error_that_names_the_path()
     {
         await File.WriteAllTextAsync(Template, "a = host={{.Host}}" + Tail, Token);
         var config = Path.Combine(_directory.FullName, "none", "pgbouncer.ini");
@@ -235,7 +235,7 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("app host={{.Host}} port={{.Port}}", "", "line 2: syntax error")]
     [InlineData("[pgbouncer]\npol_mode = session", "", "line 3: PgBouncer 1.18.0 has no setting pol_mode")]
     [InlineData("[database]\napp = host={{.Host}} port={{.Port}}", "", "line 3: PgBouncer has no section [database]")]
-    public async Task What_keeps_a_pooler_from_the_next_primary_is_found_before_there_is_one(
+    public async Task Template_errors_that_would_prevent_repointing_are_found_in_advance(
         string databases, string included, string? expected)
     {
         await File.WriteAllTextAsync(
@@ -264,7 +264,7 @@ public sealed class PoolerTemplateTests : IDisposable
     [Theory]
     [InlineData("options, extra_float_digits")]
     [InlineData("options extra_float_digits")]
-    public async Task Setting_that_drivers_need_may_stand_in_an_included_file(string value)
+    public async Task The_setting_that_drivers_need_may_be_in_an_included_file(string value)
     {
         var included = Path.Combine(_directory.FullName, "more.ini");
         await File.WriteAllTextAsync(included, "ignore_startup_parameters = " + value, Token);

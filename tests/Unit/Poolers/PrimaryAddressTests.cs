@@ -44,7 +44,7 @@ public sealed class PrimaryAddressTests
     [InlineData("host\n[pgbouncer]")]
     [InlineData("a,b")]
     [InlineData("/tmp")]
-    public void Refuses_anything_else(string? text)
+    public void An_invalid_address_is_refused(string? text)
     {
         Assert.False(PrimaryAddress.TryParse(text, out _));
     }

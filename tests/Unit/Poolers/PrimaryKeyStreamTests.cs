@@ -30,7 +30,7 @@ public sealed class PrimaryKeyStreamTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Value_of_now_comes_first_then_changes_and_the_token_ends_it()
+    public async Task The_stream_yields_the_current_value_and_then_changes_until_canceled()
     {
         Stored("initial", 5);
         using var stop = new CancellationTokenSource();
@@ -48,7 +48,7 @@ public sealed class PrimaryKeyStreamTests
     }
 
     [Fact]
-    public async Task Empty_first_value_is_a_value()
+    public async Task An_empty_initial_value_is_yielded()
     {
         Stored("", 5);
         await using var reader = _stream.ReadAllAsync(Token).GetAsyncEnumerator(Token);
@@ -57,7 +57,7 @@ public sealed class PrimaryKeyStreamTests
     }
 
     [Fact]
-    public async Task Absent_key_is_said_once_and_the_poll_finds_what_the_watch_missed()
+    public async Task An_absent_key_is_yielded_once_and_polling_finds_missed_changes()
     {
         Absent(5);
         await using var reader = _stream.ReadAllAsync(Token).GetAsyncEnumerator(Token);
@@ -74,7 +74,7 @@ public sealed class PrimaryKeyStreamTests
     }
 
     [Fact]
-    public async Task What_a_poll_reads_late_does_not_undo_what_the_watch_has_said()
+    public async Task A_stale_poll_does_not_override_a_watch_event()
     {
         Stored("old", 5);
         await using var reader = _stream.ReadAllAsync(Token).GetAsyncEnumerator(Token);
@@ -91,7 +91,7 @@ public sealed class PrimaryKeyStreamTests
     }
 
     [Fact]
-    public async Task Gap_makes_it_read_again()
+    public async Task The_key_is_read_again_after_a_watch_gap()
     {
         Stored("old", 5);
         await using var reader = _stream.ReadAllAsync(Token).GetAsyncEnumerator(Token);
@@ -104,7 +104,7 @@ public sealed class PrimaryKeyStreamTests
     }
 
     [Fact]
-    public async Task Store_that_does_not_answer_is_outlived()
+    public async Task The_stream_survives_an_etcd_outage()
     {
         _store.ListAsync(Key, Arg.Any<CancellationToken>()).ThrowsAsync(new PgClusterException(Reason.NoQuorum, "no leader"));
         await using var reader = _stream.ReadAllAsync(Token).GetAsyncEnumerator(Token);
@@ -119,7 +119,7 @@ public sealed class PrimaryKeyStreamTests
     }
 
     [Fact]
-    public async Task Defect_is_not_swallowed()
+    public async Task An_unexpected_exception_is_propagated()
     {
         _store.ListAsync(Key, Arg.Any<CancellationToken>()).ThrowsAsync(new InvalidOperationException("defect"));
         await using var reader = _stream.ReadAllAsync(Token).GetAsyncEnumerator(Token);
@@ -135,7 +135,7 @@ public sealed class PrimaryKeyStreamTests
         return reader.Current;
     }
 
-    // A neighbour with the key as its prefix must not be taken for it.
+    // Includes another key with the same prefix, which must be ignored.
     private void Stored(string value, long revision) => _store.ListAsync(Key, Arg.Any<CancellationToken>()).Returns(
         new StoreRange([new StoreEntry(Key, value, 1, revision, 1), new StoreEntry(Key + "/lock", "x", 1, 99, 1)], 99));
 

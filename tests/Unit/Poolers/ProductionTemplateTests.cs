@@ -13,7 +13,7 @@ public sealed class ProductionTemplateTests
     [InlineData("1.18.0", false, false)]
     [InlineData("1.21.0", true, false)]
     [InlineData("1.25.1", true, true)]
-    public void It_has_only_settings_that_the_version_knows(string version, bool prepared, bool notify)
+    public void The_template_has_only_settings_that_the_version_supports(string version, bool prepared, bool notify)
     {
         var settings = Settings(Config, version);
 
@@ -21,7 +21,7 @@ public sealed class ProductionTemplateTests
     }
 
     [Fact]
-    public void It_uses_TLS_where_the_configuration_does()
+    public void The_template_uses_TLS_when_it_is_configured()
     {
         var settings = Settings(Config with
         {
@@ -35,7 +35,7 @@ public sealed class ProductionTemplateTests
     }
 
     [Fact]
-    public void Its_limits_follow_the_cluster()
+    public void Timeouts_and_pool_size_are_derived_from_the_cluster_configuration()
     {
         var settings = Settings(Config with
         {

@@ -16,9 +16,10 @@ public sealed class ReaderRuleTests
     [InlineData("primary cut hidden", "b", null)]
     [InlineData("lost cut hidden", "b", "b")]
     [InlineData("lost lost lost", "b", "b")]
-    public void The_read_only_entries_follow(string nodes, string? current, string? expected) => Assert.Equal(
-        expected,
-        ReaderRule.Choose([.. nodes.Split(' ').Select(Node)], Pooler, current, 100)?.Name);
+    public void The_target_of_the_read_only_entries_depends_on_the_node_states(string nodes, string? current, string? expected) =>
+        Assert.Equal(
+            expected,
+            ReaderRule.Choose([.. nodes.Split(' ').Select(Node)], Pooler, current, 100)?.Name);
 
     private static ClusterNode Node(string state, int index) => new()
     {

@@ -2,14 +2,14 @@ using PgCluster.Adapters.PgBouncer;
 
 namespace PgCluster.Tests.Unit.Poolers;
 
-/// <summary>The example of RFC 7677, section 3, and what a hostile server may try.</summary>
+/// <summary>The example of RFC 7677, section 3, and invalid server messages.</summary>
 public sealed class ScramExchangeTests
 {
     private const string Nonce = "rOprNGfwEbeRWgbNEkqO";
     private const string ServerFirst = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
 
     [Fact]
-    public void Example_of_the_rfc()
+    public void The_exchange_matches_the_example_of_RFC_7677()
     {
         var exchange = new ScramExchange("pencil", Nonce, "user");
 
@@ -31,6 +31,6 @@ public sealed class ScramExchangeTests
         Assert.Throws<FormatException>(() => new ScramExchange("pencil", Nonce).ClientFinal(serverFirst));
 
     [Fact]
-    public void Server_cannot_be_genuine_before_it_was_asked() =>
+    public void A_server_signature_is_rejected_before_the_exchange() =>
         Assert.False(new ScramExchange("pencil", Nonce).IsServerGenuine("v="));
 }

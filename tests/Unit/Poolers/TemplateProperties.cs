@@ -25,7 +25,7 @@ public sealed class TemplateProperties : ParserProperties, IDisposable
             PgBouncerFile.Read(await template.RenderAsync(new PoolerTarget(address, database), CancellationToken.None), file).Entries[0]
                 .Parameters()!.Select(p => p.Value))));
 
-        // A mistake is an answer, never an exception.
+        // A template error is returned, never thrown.
         await File.WriteAllTextAsync(file, Damage(random, Text));
         Assert.NotEqual("", await template.MistakeAsync([address], null, CancellationToken.None));
     }

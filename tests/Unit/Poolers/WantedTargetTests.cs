@@ -34,16 +34,16 @@ public sealed class WantedTargetTests
         Assert.Equal(expected, WantedTarget.Decide(new KeyedValue(Key, primary, 5), new KeyedValue(StoreKeys.Redirect, redirect, 9)));
 
     [Fact]
-    public void A_database_that_keeps_its_name_is_looked_for_nowhere_else() =>
+    public void A_redirect_with_an_unchanged_database_name_replaces_no_name() =>
         Assert.Null((Active with { Database = "orders" }).Target.InsteadOf);
 
     [Fact]
-    public async Task Nothing_is_wanted_before_both_keys_are_known() => Assert.Equal(
+    public async Task No_target_is_yielded_before_both_keys_are_known() => Assert.Equal(
         [new WantedTarget(9, Other)],
         await Stream(new(Key, "10.0.0.1", 5), new(StoreKeys.Redirect, Active.ToJson(), 9)).AsWantedTargets(Key, Token).ToListAsync(Token));
 
     [Fact]
-    public async Task A_new_primary_changes_nothing_under_a_redirect_and_counts_when_it_is_gone() => Assert.Equal(
+    public async Task A_new_primary_takes_effect_only_after_the_redirect_is_removed() => Assert.Equal(
         [new WantedTarget(9, Other), new WantedTarget(12, new PoolerTarget(new PrimaryAddress("10.0.0.2", 5432)))],
         await Stream(
             new(StoreKeys.Redirect, Active.ToJson(), 9), new(Key, "10.0.0.1", 5), new(Key, "10.0.0.2", 10),
@@ -51,7 +51,7 @@ public sealed class WantedTargetTests
             .AsWantedTargets(Key, Token).ToListAsync(Token));
 
     [Fact]
-    public void Who_still_leads_to_the_database_left_is_a_stray()
+    public void An_entry_that_still_points_to_the_source_database_is_a_mismatch()
     {
         PoolerDatabase[] databases =
         [

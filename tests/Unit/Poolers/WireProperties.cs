@@ -37,7 +37,7 @@ public sealed class WireProperties : ParserProperties, IDisposable
     private static byte[] Message(char type, string body) =>
         [(byte)type, 0, 0, 0, (byte)(4 + Encoding.UTF8.GetByteCount(body)), .. Encoding.UTF8.GetBytes(body)];
 
-    /// <summary>A login and a query at a console that says this and no more.</summary>
+    /// <summary>Logs in to and queries a console that sends exactly these bytes.</summary>
     private async Task<string?> AskAsync(byte[] answers, string column)
     {
         var address = new PgBouncerAddress(_directory, 1);

@@ -16,17 +16,17 @@ public sealed class ConnectionInfoTests
         "postgres://repl:s%40cret@[::1]:5433/?sslmode=verify-full&application_name=pg02",
         "user=repl password='s@cret' sslmode=verify-full application_name=pg02")]
     [InlineData("postgresql:///?ssl=true", "sslmode=require")]
-    public void Reads_and_writes_libpqs_form(string text, string written) =>
+    public void The_libpq_format_is_parsed_and_written(string text, string written) =>
         Assert.Equal(written, ConnectionInfo.TryParse(text)!.ToString());
 
     [Theory]
     [InlineData("host")]
     [InlineData("host='open")]
     [InlineData("=a")]
-    public void Anything_else_is_null(string text) => Assert.Null(ConnectionInfo.TryParse(text));
+    public void Malformed_text_parses_to_null(string text) => Assert.Null(ConnectionInfo.TryParse(text));
 
     [Fact]
-    public void With_replaces_in_place_and_takes_away()
+    public void With_replaces_adds_and_removes_keywords()
     {
         var info = ConnectionInfo.TryParse("host=a sslmode=verify-full hostaddr=1.2.3.4 host=b")!;
         Assert.Equal("b", info["host"]);
@@ -35,7 +35,7 @@ public sealed class ConnectionInfoTests
     }
 
     [Fact]
-    public void Same_in_other_words_is_the_same()
+    public void Comparison_ignores_order_and_quoting()
     {
         var info = ConnectionInfo.TryParse("host=a port='5432'")!;
         Assert.True(info.SameAs(ConnectionInfo.TryParse("port=5432 host='a'")!));

@@ -12,7 +12,7 @@ public sealed class ConnectionTextProperties : ParserProperties
             $"postgresql://{Uri.EscapeDataString(user)}:{Uri.EscapeDataString(password)}@[::1]:5433/{Uri.EscapeDataString(database)}"
                 + $"?sslmode=require&connect_timeout=3";
 
-        // The way of a value from a URI into a server's configuration and back.
+        // A value round-trips from a URI through the server's configuration.
         var conf = PostgresAutoConf.Parse("");
         conf.Set("primary_conninfo", ConnectionInfo.TryParse(LibpqUri.Parse(text).ToConnectionInfo("it"))!.ToString());
         var read = ConnectionInfo.TryParse(PostgresAutoConf.Parse(conf.ToString()).Get("primary_conninfo")!)!;

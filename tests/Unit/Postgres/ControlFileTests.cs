@@ -27,7 +27,7 @@ public sealed class ControlFileTests : ParserProperties
     [Theory]
     [InlineData("Database cluster state:               shut down in recovery", "Database cluster state: asleep")]
     [InlineData("Latest checkpoint location", "Where")]
-    public void What_it_does_not_know_is_an_error(string from, string to) =>
+    public void Unrecognized_output_is_an_error(string from, string to) =>
         Assert.Equal(
             Reason.PostgresUnavailable,
             Assert.Throws<PgClusterException>(() => ControlFile.ParseText(Printed.Replace(from, to, StringComparison.Ordinal))).Reason);
@@ -40,7 +40,7 @@ public sealed class ControlFileTests : ParserProperties
     [InlineData(ControlState.InCrashRecovery, false)]
     [InlineData(ControlState.InArchiveRecovery, false)]
     [InlineData(ControlState.InProduction, false)]
-    public void Reads_the_file_itself(object state, bool clean)
+    public void The_binary_control_file_is_parsed(object state, bool clean)
     {
         var control = ControlFile.TryParse(Make(1300, (int)(ControlState)state, 288));
         Assert.Equal(new ControlFile((ControlState)state, 42, Lsn.Parse("1/2000028"), 7), control);
@@ -49,7 +49,7 @@ public sealed class ControlFileTests : ParserProperties
     }
 
     [Fact]
-    public void A_torn_short_or_unknown_file_is_not_believed()
+    public void A_torn_short_or_unknown_file_is_rejected()
     {
         var torn = Make(1300, 6, 288);
         torn[33] ^= 1;

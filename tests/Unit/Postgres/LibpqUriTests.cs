@@ -72,7 +72,7 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://app:hidden@db/shop?require_auth=md5,!none", "require_auth")]
     [InlineData("postgresql://app:hidden@db/shop?require_auth=md5,", "require_auth")]
     [InlineData("postgresql://app:hidden@db/shop?require_auth=oauth", "oauth")]
-    public void What_cannot_be_honoured_is_an_error_that_names_it_and_no_secret(string text, string named)
+    public void An_unsupported_URI_is_refused_without_revealing_secrets(string text, string named)
     {
         var error = Assert.Throws<PgClusterException>(() => LibpqUri.Parse(text));
 
@@ -84,18 +84,19 @@ public sealed class LibpqUriTests
     [Theory]
     [InlineData("postgresql://app:hidden@db:6432/shop", "db:6432/shop")]
     [InlineData("postgresql://app@db:6432?password=hidden", "db:6432/app")]
-    public void Text_form_is_where_it_leads(string text, string expected) => Assert.Equal(expected, LibpqUri.Parse(text).ToString());
+    public void ToString_shows_only_host_port_and_database(string text, string expected) =>
+        Assert.Equal(expected, LibpqUri.Parse(text).ToString());
 
     [Theory]
     [InlineData("postgresql://a:1,[::1],%2Ftmp:3/shop", "host='a,::1,/tmp' port='1,5432,3'")]
     [InlineData("host=a,b port=7", "host='a,b' port='7,7'")]
     [InlineData("host=a,b hostaddr=,127.0.0.2", "host='a,127.0.0.2' port='5432,5432'")]
-    public void Several_hosts_are_written_down_and_mean_their_primary(string text, string expected) => Assert.StartsWith(
+    public void Multiple_hosts_round_trip_and_select_the_primary(string text, string expected) => Assert.StartsWith(
         $"{expected} target_session_attrs='read-write'", LibpqUri.Parse(LibpqUri.Parse(text).ToUri()).ToConnectionInfo("x"),
         StringComparison.Ordinal);
 
     [Fact]
-    public void What_protects_a_connection_reaches_the_driver_and_is_written_down()
+    public void Security_parameters_round_trip_and_reach_the_driver()
     {
         var written =
             LibpqUri.Parse("postgresql://db/shop?sslrootcert=system&channel_binding=require&sslnegotiation=direct&options=-c%20a.b%3D1")
@@ -130,7 +131,7 @@ public sealed class LibpqUriTests
     }
 
     [Fact]
-    public void What_the_environment_supplied_is_written_down_and_reaches_a_subscription()
+    public void Values_from_the_environment_appear_in_the_URI_and_the_connection_string()
     {
         var variables = new Dictionary<string, string> { ["PGPORT"] = "6", ["PGSSLMODE"] = "verify-full", ["PGPASSWORD"] = "hidden" };
 
@@ -141,7 +142,7 @@ public sealed class LibpqUriTests
     }
 
     [Fact]
-    public void Windows_has_its_files_in_another_place()
+    public void Windows_uses_files_under_AppData()
     {
         var windows = new LibpqEnvironment(_ => null, "AppData", IsWindows: true);
 
@@ -153,6 +154,6 @@ public sealed class LibpqUriTests
     [Theory]
     [InlineData("postgresql://app@inner/shop", "hidden")]
     [InlineData("postgresql://other@inner/shop", null)]
-    public void Another_address_has_the_password_of_the_same_role(string other, string? password) =>
+    public void An_alternative_address_inherits_the_password_only_for_the_same_role(string other, string? password) =>
         Assert.Equal(password, LibpqUri.Parse("postgresql://app:hidden@db/shop").ReachedBy(other).ToConnectionString().Password);
 }

@@ -8,7 +8,7 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Tests.Unit.Postgres;
 
-/// <summary>This very process stands for the postmaster.</summary>
+/// <summary>The test process acts as the postmaster.</summary>
 public sealed class ListenerHoldTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("pgc-hold-").FullName;
@@ -30,7 +30,7 @@ public sealed class ListenerHoldTests : IDisposable
     }
 
     [Fact]
-    public async Task Connections_wait_from_the_end_of_the_owner_until_the_end_of_the_hold()
+    public async Task Connections_queue_after_the_owner_closes_the_socket_until_the_hold_ends()
     {
         var address = (IPEndPoint)_listener.LocalEndpoint;
         using var hold = Take(Self);
@@ -52,7 +52,7 @@ public sealed class ListenerHoldTests : IDisposable
     }
 
     [Fact]
-    public void Where_the_system_does_not_allow_it_nothing_is_held()
+    public void No_socket_is_held_without_permission()
     {
         const int NotPermitted = 1;
         using var hold = Take(Self, (_, _) =>
@@ -66,7 +66,7 @@ public sealed class ListenerHoldTests : IDisposable
     }
 
     [Fact]
-    public void Where_nothing_runs_nothing_is_held()
+    public void No_socket_is_held_without_a_postmaster()
     {
         using var hold = Take(null);
 
@@ -76,7 +76,7 @@ public sealed class ListenerHoldTests : IDisposable
     [Theory]
     [InlineData("stopping")]
     [InlineData(null)]
-    public void A_server_that_stops_already_is_not_held(string? status)
+    public void The_socket_of_a_stopping_server_is_not_held(string? status)
     {
         Write(status);
         using var hold = Take(Self);
@@ -85,7 +85,7 @@ public sealed class ListenerHoldTests : IDisposable
     }
 
     [Fact]
-    public void A_server_that_has_just_started_is_held_as_soon_as_it_listens()
+    public void The_socket_of_a_starting_server_is_held_as_soon_as_it_listens()
     {
         Write("");
         _listener.Stop();
@@ -100,7 +100,7 @@ public sealed class ListenerHoldTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_server_that_has_not_written_its_file_yet_is_held_as_soon_as_it_has(bool predecessorLeftItsOwn)
+    public void The_socket_is_held_as_soon_as_the_server_writes_its_pid_file(bool predecessorLeftItsOwn)
     {
         const int Predecessor = int.MaxValue;
         Write(predecessorLeftItsOwn ? "ready" : null, Predecessor);
@@ -114,7 +114,7 @@ public sealed class ListenerHoldTests : IDisposable
     }
 
     [Fact]
-    public void A_server_whose_file_is_another_ones_now_is_let_go_of()
+    public void The_socket_is_released_when_the_pid_file_names_another_process()
     {
         using var hold = Take(Self);
         Assert.True(hold.IsHeld, _obstacle);
@@ -126,7 +126,7 @@ public sealed class ListenerHoldTests : IDisposable
     [Theory]
     [InlineData("stopping")]
     [InlineData(null)]
-    public void A_server_that_begins_to_stop_is_let_go_of(string? status)
+    public void The_socket_is_released_when_the_server_begins_to_stop(string? status)
     {
         using var hold = Take(Self);
         Assert.True(hold.IsHeld, _obstacle);
@@ -151,7 +151,7 @@ public sealed class ListenerHoldTests : IDisposable
     private ListenerHold Take(ProcessIdentity? postmaster, Func<int, int, int>? duplicate = null) =>
         ListenerHold.Take(postmaster, _directory, why => _obstacle = why, duplicate);
 
-    /// <summary>As PostgreSQL does: in place, or gone.</summary>
+    /// <summary>Rewrites the pid file in place or deletes it, as PostgreSQL does.</summary>
     private void Write(string? status, int? pid = null)
     {
         var file = Path.Combine(_directory, PostmasterFile.FileName);

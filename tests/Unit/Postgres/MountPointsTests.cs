@@ -12,7 +12,7 @@ public sealed class MountPointsTests
     [InlineData("UUID=1 /srv ext4 noauto 0 2", null)]
     [InlineData("# UUID=1 /srv ext4 defaults 0 2", null)]
     [InlineData("UUID=1 / ext4 defaults 0 1\nUUID=2 none swap sw 0 0\n\nproc /proc proc defaults 0 0", null)]
-    public void A_file_system_that_is_to_be_there_and_is_not_is_missed(string plan, string? missing)
+    public void An_unmounted_file_system_from_fstab_is_detected(string plan, string? missing)
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "only Linux has such a table");
         var file = Path.GetTempFileName();

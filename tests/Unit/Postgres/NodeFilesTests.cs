@@ -9,7 +9,7 @@ public sealed class NodeFilesTests : IDisposable
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
     [Fact]
-    public void What_the_configuration_includes_belongs_to_the_node_and_what_PostgreSQL_writes_does_not()
+    public void Node_files_cover_included_configuration_but_not_PostgreSQL_data()
     {
         var data = Path.Combine(_root, "data");
         Write("data/PG_VERSION", "15");

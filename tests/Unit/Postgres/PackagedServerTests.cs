@@ -15,11 +15,11 @@ public sealed class PackagedServerTests : IDisposable
     [InlineData(15, "", "")]
     [InlineData(18, "/c", "-c config_file=/c")]
     [InlineData(null, "", "")]
-    public void Up_to_version_14_statistics_lie_where_they_always_can(int? major, string configFile, string arguments) =>
+    public void The_statistics_temp_directory_is_overridden_up_to_version_14(int? major, string configFile, string arguments) =>
         Assert.Equal(arguments, string.Join(' ', PackagedServer.Arguments(major, configFile)));
 
     [Fact]
-    public void On_Debian_configuration_and_log_are_where_its_tools_have_them()
+    public void The_Debian_locations_of_the_configuration_and_log_are_used()
     {
         var data = Make("var/lib/postgresql/15/main");
         var config = Path.Combine(Make("etc/postgresql/15/main"), "postgresql.conf");
@@ -28,7 +28,7 @@ public sealed class PackagedServerTests : IDisposable
 
         Assert.Equal(Path.Combine(Make("var/log/postgresql"), "postgresql-15-main.log"), LogOf(data));
 
-        // A cluster that was made by initdb has its own configuration.
+        // A cluster created by initdb has its configuration in the data directory.
         File.WriteAllText(Path.Combine(data, "postgresql.conf"), "");
         Assert.Equal("", ConfigOf(data));
     }

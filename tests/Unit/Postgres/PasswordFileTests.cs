@@ -19,13 +19,13 @@ public sealed class PasswordFileTests
     [InlineData(@"*:*:*:me:a\:b\\c", @"a:b\c")]
     [InlineData(@"*:*:*:m\e:x", "x")]
     [InlineData("", null)]
-    public void The_first_line_that_fits_has_the_password(string lines, string? password) =>
+    public void The_first_matching_line_supplies_the_password(string lines, string? password) =>
         Assert.Equal(password, PasswordFile.Find(lines.Split('|'), "pg01", 5432, "app", "me"));
 
     [Theory]
     [InlineData("/var/run/postgresql", "x")]
     [InlineData("/srv/sockets", null)]
-    public void A_socket_in_its_usual_place_is_localhost(string host, string? password)
+    public void The_default_socket_directory_matches_localhost(string host, string? password)
     {
         var file = Path.GetTempFileName();
         File.WriteAllText(file, "localhost:*:*:me:x\r\n");
@@ -38,7 +38,7 @@ public sealed class PasswordFileTests
     [Theory]
     [InlineData("host=db hostaddr=127.0.0.2", "by name")]
     [InlineData("hostaddr=127.0.0.2", "by address")]
-    public void A_host_is_looked_up_by_its_name_where_it_has_one(string where, string password)
+    public void The_lookup_prefers_host_to_hostaddr(string where, string password)
     {
         var file = Path.GetTempFileName();
         File.WriteAllLines(file, ["127.0.0.2:*:*:*:by address", "db:*:*:*:by name"]);

@@ -44,7 +44,7 @@ public sealed class PostgresAutoConfTests
     [InlineData("""FIRST 1 ("pg-02", "it's")""")]
     [InlineData("# not a comment")]
     [InlineData("größe")]
-    public void A_value_comes_back_as_it_was_set(string value)
+    public void A_value_round_trips(string value)
     {
         var conf = PostgresAutoConf.Parse(Real);
         conf.Set("a.b_c", value);
@@ -62,11 +62,11 @@ public sealed class PostgresAutoConfTests
     [InlineData("names = 'other'", null)]
     [InlineData("#name = 'x'", null)]
     [InlineData("nam = 'x'", null)]
-    public void Reads_what_PostgreSQL_would_read(string line, string? value) =>
+    public void A_line_is_parsed_as_PostgreSQL_parses_it(string line, string? value) =>
         Assert.Equal(value, PostgresAutoConf.Parse(line).Get("name"));
 
     [Fact]
-    public void The_last_of_several_counts_and_is_the_only_one_left()
+    public void The_last_duplicate_wins_and_Set_removes_the_others()
     {
         var conf = PostgresAutoConf.Parse("x = '1'\ny = '2'\nX = '3'\n");
         Assert.Equal("3", conf.Get("x"));
@@ -79,7 +79,7 @@ public sealed class PostgresAutoConfTests
         Assert.Throws<ArgumentException>(() => PostgresAutoConf.Parse(Real).Set("x", "1'\nfsync = 'off"));
 
     [Fact]
-    public void A_setting_that_is_taken_out_is_gone_however_often_it_stood_there()
+    public void Remove_deletes_every_occurrence_of_a_setting()
     {
         var conf = PostgresAutoConf.Parse("# kept\nPrimary_Conninfo = 'host=a'\nprimary_slot_name = 'x'\nprimary_conninfo = 'host=b'\n");
 

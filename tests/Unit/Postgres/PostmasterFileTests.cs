@@ -12,12 +12,12 @@ public sealed class PostmasterFileTests
     [Theory]
     [InlineData("4711\n", 4711, 0, -1, "")]
     [InlineData("4711\n/data\n1700000000\n5432\n", 4711, 5432, -1, "")]
-    public void Reads_one_that_is_being_written(string text, int pid, int port, int memory, string status) =>
+    public void A_partly_written_file_is_parsed(string text, int pid, int port, int memory, string status) =>
         Assert.Equal(new PostmasterFile(pid, port, memory, status), PostmasterFile.Parse(text));
 
     [Theory]
     [InlineData("")]
     [InlineData("-4711\n/data\n")]
     [InlineData("x")]
-    public void Anything_else_is_no_postmaster(string text) => Assert.Null(PostmasterFile.Parse(text));
+    public void A_file_without_a_valid_pid_parses_to_null(string text) => Assert.Null(PostmasterFile.Parse(text));
 }

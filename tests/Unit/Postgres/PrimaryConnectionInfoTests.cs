@@ -22,7 +22,7 @@ public sealed class PrimaryConnectionInfoTests
     [InlineData("user=replicator password=own", "user=replicator password=own application_name=pg-02 host=10.0.0.1 port=5433")]
     [InlineData("password=own", "password=own application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
     [InlineData("postgresql://other", "application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
-    public void Leads_to_the_upstream_and_keeps_the_rest(string? existing, string expected) =>
+    public void The_connection_string_points_to_the_upstream_and_keeps_other_keywords(string? existing, string expected) =>
         Assert.Equal(expected, Build(Options, existing));
 
     [Fact]

@@ -25,7 +25,7 @@ public sealed class ProbeQueryTests
         """;
 
     [Fact]
-    public void A_primary_with_everything()
+    public void The_full_status_of_a_primary_is_parsed()
     {
         var status = ProbeQuery.Parse(Primary, 77);
         Assert.Equal((NodeState.Running, NodeRole.Primary, 77, 12), (status.State, status.Role, status.PostmasterPid, status.Timeline));
@@ -52,7 +52,7 @@ public sealed class ProbeQueryTests
     }
 
     [Fact]
-    public void What_waits_for_a_restart_is_named_with_what_it_will_be()
+    public void Pending_settings_include_their_new_values()
     {
         var status = ProbeQuery.WithPending(ProbeQuery.Parse(Primary, 77), """{"max_connections": "200"}""");
 
@@ -64,7 +64,7 @@ public sealed class ProbeQueryTests
     }
 
     [Fact]
-    public void A_standby_that_streams()
+    public void The_status_of_a_streaming_standby_is_parsed()
     {
         var status = ProbeQuery.Parse(Standby, 1);
         Assert.Equal((NodeState.Running, NodeRole.Standby, 3), (status.State, status.Role, status.Timeline));
@@ -81,7 +81,7 @@ public sealed class ProbeQueryTests
     [InlineData("0/3000000", "0/3000060", 0.0)] // a restarted receiver begins at the start of a segment
     [InlineData(null, "0/3000060", 0.0)]
     [InlineData("0/3000060", "0/3000000", 1.25)]
-    public void Lag_counts_only_while_something_is_outstanding(string? received, string replayed, double lag)
+    public void Lag_is_zero_unless_received_WAL_awaits_replay(string? received, string replayed, double lag)
     {
         var status = ProbeQuery.Parse(Change(("received", received), ("replayed", replayed)), 1);
         Assert.Equal(lag, status.ReplayLagSeconds);
@@ -95,7 +95,7 @@ public sealed class ProbeQueryTests
     [InlineData(null)]
     [InlineData("starting")]
     [InlineData("waiting")]
-    public void A_standby_that_does_not_stream(string? receiver)
+    public void A_standby_without_a_streaming_receiver_is_NotStreaming(string? receiver)
     {
         var node = JsonNode.Parse(Standby)!.AsObject();
         node["receiver"] = receiver is null

@@ -29,11 +29,11 @@ public sealed class ServerLogReaderTests
     [InlineData("17:45:00 +0545", 0)]
     [InlineData("13:00:00 CET", 0)]
     [InlineData("13:00:00 WAT", 1)]
-    public void Zones_are_read_and_a_doubt_is_said(string time, int notes) =>
+    public void Time_zones_are_parsed_and_an_uncertain_one_adds_a_note(string time, int notes) =>
         Assert.Equal((Noon, notes), (_reader.Parse($"2026-01-02 {time} [7] LOG:  x")!.Time, _reader.Notes.Count));
 
     [Fact]
-    public void What_an_agent_quotes_of_the_servers_log_is_left_out()
+    public void Server_log_text_quoted_by_the_agent_is_omitted()
     {
         PostgresLog.DiedStarting(RecentLog.OfProcess, "quoted", "STATEMENT:  select 4711");
 
@@ -43,7 +43,7 @@ public sealed class ServerLogReaderTests
     }
 
     [Fact]
-    public void Of_a_collectors_file_come_the_newest_lines_of_the_time()
+    public void The_newest_lines_in_the_time_range_are_read_from_the_collector_file()
     {
         var folder = Directory.CreateTempSubdirectory().FullName;
         try

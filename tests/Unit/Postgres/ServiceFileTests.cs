@@ -16,13 +16,13 @@ public sealed class ServiceFileTests : IDisposable
     [InlineData("service=shop", "postgresql://ann@a:6,b:6/shop")]
     [InlineData("dbname=other service=shop", "postgresql://ann@a:6,b:6/other")]
     [InlineData("postgresql://bob@c?service=shop", "postgresql://bob@c:6/shop")]
-    public void A_service_gives_what_the_text_leaves_out(string text, string expected) =>
+    public void A_service_supplies_omitted_parameters(string text, string expected) =>
         Assert.Equal((expected, "hid=den"), (LibpqUri.Parse(text).ToUri(), LibpqUri.Parse(text).FindPassword()));
 
     [Theory]
     [InlineData("service=bad", "line 10 of")]
     [InlineData("service=sho", "'sho' is not defined in")]
-    public void An_error_names_the_file_and_repeats_no_line(string text, string named)
+    public void An_error_names_the_file_without_quoting_its_content(string text, string named)
     {
         var message = Assert.Throws<PgClusterException>(() => LibpqUri.Parse(text)).Message;
 

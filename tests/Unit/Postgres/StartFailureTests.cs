@@ -14,5 +14,5 @@ public sealed class StartFailureTests
         "could not access file \"no_such_library\"")]
     [InlineData("[9] FATAL:  the database system is starting up", null)]
     [InlineData("(no log at /x)", null)]
-    public void The_message_that_ended_it_is_found(string log, string? why) => Assert.Equal(why, StartFailure.Find(log));
+    public void The_cause_of_a_failed_start_is_found_in_the_log(string log, string? why) => Assert.Equal(why, StartFailure.Find(log));
 }

@@ -8,7 +8,7 @@ public sealed class UpstreamLinkTests
     private static readonly LocalPostgresOptions Options = new() { NodeName = "pg02", DataDirectory = "/nowhere" };
 
     [Fact]
-    public void A_program_that_copies_notices_within_half_a_minute_that_its_source_has_vanished()
+    public void Base_backup_and_rewind_connections_have_a_TCP_timeout_of_thirty_seconds()
     {
         var link = new UpstreamLink(Options, new UpstreamAddress("pg01", "10.0.0.1", 5433), "host=10.0.0.1 user=replicator password=hush");
 
@@ -21,7 +21,7 @@ public sealed class UpstreamLinkTests
     }
 
     [Fact]
-    public void What_an_operator_has_set_for_it_stays()
+    public void TCP_settings_of_an_operator_are_kept()
     {
         var link = new UpstreamLink(
             Options, new UpstreamAddress("pg01", "10.0.0.1", 5433), "host=10.0.0.1 keepalives_idle=3 tcp_user_timeout=9000");
@@ -31,7 +31,7 @@ public sealed class UpstreamLinkTests
     }
 
     [Fact]
-    public void Options_that_an_operator_gave_do_not_take_the_place_of_the_programs_own()
+    public void Options_of_an_operator_are_combined_with_the_session_options()
     {
         UpstreamLink Link(string info) => new(Options, new UpstreamAddress("pg01", "10.0.0.1", 5433), info);
 
@@ -46,7 +46,7 @@ public sealed class UpstreamLinkTests
     [InlineData("host=10.0.0.1 sslrootcert=system", "SSL Mode=VerifyFull", false)]
     [InlineData("host=10.0.0.1 sslrootcert=/ca.pem sslmode=verify-ca", "SSL Mode=VerifyCA", true)]
     [InlineData("host=10.0.0.1 sslrootcert=/ca.pem", "Root Certificate=/ca.pem", true)]
-    public void The_machine_s_own_certificates_are_no_file(string info, string expected, bool hasFile)
+    public void The_root_certificate_value_system_is_not_treated_as_a_file(string info, string expected, bool hasFile)
     {
         var text = new UpstreamLink(Options, new UpstreamAddress("pg01", "10.0.0.1", 5433), "host=10.0.0.1")
             .Build(ConnectionInfo.TryParse(info)!, "postgres");
@@ -61,7 +61,7 @@ public sealed class UpstreamLinkTests
     [InlineData(16, true, false)]
     [InlineData(17, true, true)]
     [InlineData(18, true, true)]
-    public void A_session_sets_no_more_than_its_server_knows(int major, bool idle, bool transaction)
+    public void A_session_sets_only_parameters_that_the_server_version_supports(int major, bool idle, bool transaction)
     {
         var sql = OwnSession.StatementFor(major) ?? "";
         Assert.Equal((idle, transaction), (sql.Contains("idle_session_timeout", StringComparison.Ordinal),

@@ -19,7 +19,7 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public void The_end_is_behind_the_last_whole_record_across_pages_and_segments()
+    public void The_WAL_ends_after_the_last_complete_record_across_pages_and_segments()
     {
         var first = Append(100);
         Append(20_000);
@@ -41,7 +41,7 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
     }
 
     [Fact]
-    public void A_record_whose_bytes_are_not_what_was_written_is_the_end()
+    public void A_corrupt_record_ends_the_WAL()
     {
         var first = Append(100);
         var good = Append(100);
@@ -55,7 +55,7 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
     }
 
     [Fact]
-    public void What_a_segment_held_in_its_last_life_is_not_taken_for_WAL()
+    public void Old_records_in_a_recycled_segment_are_ignored()
     {
         var first = Append(100);
         var end = _at;
@@ -67,7 +67,7 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
     }
 
     [Fact]
-    public void What_follows_the_end_of_replay_counts_when_it_follows_the_record_that_ends_there()
+    public void Records_after_the_replay_position_count_only_if_they_link_to_it()
     {
         Append(100);
         var replayed = new Lsn(_at);
@@ -92,7 +92,7 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
     }
 
     [Fact]
-    public void The_segment_of_the_latest_timeline_that_has_it_counts()
+    public void A_segment_is_read_from_the_latest_timeline_that_has_it()
     {
         var first = Append(100);
         var end = _at;
@@ -106,7 +106,7 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
     [Theory]
     [InlineData(16 << 20, "000000030000000100000002", 3, 0x102UL)]
     [InlineData(1 << 30, "000000010000000200000003", 1, 0xBUL)]
-    public void Names_of_segments(int bytes, string name, int timeline, ulong number)
+    public void Segment_names_are_formatted_and_parsed(int bytes, string name, int timeline, ulong number)
     {
         Assert.Equal(name, WalSegment.Name(timeline, number, (ulong)bytes));
         Assert.Equal((timeline, number), WalSegment.Parse(name, (ulong)bytes));
@@ -123,7 +123,7 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
         Assert.Equal(records[^1].End, FindEnd(_wal[..Used]));
         Assert.Contains(FindEnd(Damage(random, _wal[..Used])), records.Select(r => r.End).Append(null));
 
-        // A false length ends the WAL before that record, and takes no memory.
+        // A corrupt length ends the WAL before that record, without a large allocation.
         var broken = random.Next(1, records.Count);
         _wal[records[broken].Begin.Value - Segment + 3] = (byte)random.Next(1, 256);
         var allocated = GC.GetAllocatedBytesForCurrentThread();
@@ -143,7 +143,7 @@ public sealed class WalReaderTests : ParserProperties, IDisposable
 
     private WalReader Open() => new(_directory, new TimelineHistory(1, []), Segment, Page);
 
-    /// <summary>Writes one record as PostgreSQL lays it out. Where it begins.</summary>
+    /// <summary>Writes one record in PostgreSQL's layout and returns its start position.</summary>
     private Lsn Append(int length, byte info = 0)
     {
         SkipHeader(0);

@@ -11,7 +11,7 @@ public sealed class DurableFileTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
-    public void An_exchange_says_what_somebody_else_has_written_meanwhile()
+    public void Exchange_returns_the_content_that_it_replaced()
     {
         var file = Path.Combine(_directory.FullName, "settings");
         Assert.Equal("", DurableFile.Exchange(file, "a = 1\n", Mode, null, flush: true));

@@ -10,7 +10,7 @@ public sealed class ProcessSleepTests
     [InlineData("S (sleeping)", "0000000000000000", "0000000000000200", true, false)]
     [InlineData("R (running)", "0000000000000000", "0000000000000000", false, false)]
     [InlineData("D (disk sleep)", "0000000000000000", "0000000000000000", false, false)]
-    public void State_and_signals(string state, string own, string shared, bool isAsleep, bool isPending)
+    public void The_state_and_pending_signals_are_parsed(string state, string own, string shared, bool isAsleep, bool isPending)
     {
         var sleep = ProcessSleep.Parse(
             $"Name:\tpostgres\nState:\t{state}\nSigPnd:\t{own}\nShdPnd:\t{shared}\nvoluntary_ctxt_switches:\t41\n"
@@ -19,7 +19,7 @@ public sealed class ProcessSleepTests
     }
 
     [Fact]
-    public void This_process_has_one_and_no_process_has_none()
+    public void Read_succeeds_for_this_process_and_returns_null_for_a_missing_one()
     {
         Assert.True(ProcessSleep.Read(Environment.ProcessId)!.Switches > 0);
         Assert.Null(ProcessSleep.Read(int.MaxValue));

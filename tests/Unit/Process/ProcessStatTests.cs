@@ -10,7 +10,7 @@ public sealed class ProcessStatTests
     [InlineData("postgres")]
     [InlineData("a b")]
     [InlineData("odd) Z 9 (name")]
-    public void The_name_may_hold_anything(string name) =>
+    public void A_process_name_may_contain_spaces_and_parentheses(string name) =>
         Assert.Equal(new ProcessStat(name, 'S', 1, 4711, -10, 987654), ProcessStat.Parse($"4711 ({name}) S{Rest}"));
 
     [Theory]
@@ -18,11 +18,12 @@ public sealed class ProcessStatTests
     [InlineData('X', true)]
     [InlineData('S', false)]
     [InlineData('T', false)]
-    public void A_zombie_is_one(char state, bool isZombie) => Assert.Equal(isZombie, ProcessStat.Parse($"1 (a) {state}{Rest}")!.IsZombie);
+    public void States_Z_and_X_are_zombies(char state, bool isZombie) =>
+        Assert.Equal(isZombie, ProcessStat.Parse($"1 (a) {state}{Rest}")!.IsZombie);
 
     [Theory]
     [InlineData("")]
     [InlineData("4711 postgres S 1")]
     [InlineData("4711 (postgres) S 1 2 3")]
-    public void Anything_else_is_null(string text) => Assert.Null(ProcessStat.Parse(text));
+    public void Malformed_text_parses_to_null(string text) => Assert.Null(ProcessStat.Parse(text));
 }

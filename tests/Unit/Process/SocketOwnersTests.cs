@@ -38,7 +38,7 @@ public sealed class SocketOwnersTests
     [InlineData("127.0.0.1", 54321, 6881, "12")]
     [InlineData("127.0.0.2", 6881, 54322, "13")]
     [InlineData("127.0.0.2", 6881, 54321, null)]
-    public void End_of_a_connection_is_found_by_both_ends(string address, int here, int there, string? inode) =>
+    public void A_TCP_socket_is_found_by_its_local_and_remote_endpoints(string address, int here, int there, string? inode) =>
         Assert.Equal(
             inode,
             SocketOwners.FindEnd(new IPEndPoint(IPAddress.Parse(address), here), new IPEndPoint(IPAddress.Parse(address), there), Tcp));
@@ -46,7 +46,7 @@ public sealed class SocketOwnersTests
     [Theory]
     [InlineData("/usr/sbin/pgbouncer", "/usr/sbin/pgbouncer")]
     [InlineData("/usr/sbin/pgbouncer (deleted)", "/usr/sbin/pgbouncer")]
-    public void Program_is_the_file_that_lies_there_now(string link, string program) =>
+    public void The_deleted_suffix_is_removed_from_the_program_path(string link, string program) =>
         Assert.Equal(program, PoolerProcesses.ProgramOf(link));
 
     [Theory]
@@ -58,7 +58,7 @@ public sealed class SocketOwnersTests
     [InlineData("0::/\n", "")]
     [InlineData("", "")]
     [InlineData("9:name=systemd:/\n0::/system.slice/pgbouncer.service\n", "pgbouncer.service")]
-    public void Unit_is_the_innermost_when_it_is_a_service(string controlGroups, string unit) =>
+    public void The_unit_is_the_innermost_cgroup_if_that_is_a_service(string controlGroups, string unit) =>
         Assert.Equal(unit, PoolerProcesses.UnitOf(controlGroups));
 
     [Theory]
@@ -70,7 +70,7 @@ public sealed class SocketOwnersTests
         hard));
 
     [Fact]
-    public void An_error_file_is_one_that_can_be_opened_again()
+    public void Only_a_path_that_can_be_reopened_is_used_as_the_error_file()
     {
         var file = Path.Combine(
             Directory.Exists("/dev/shm") ? "/dev/shm" : Path.GetTempPath(), $"{nameof(SocketOwnersTests)}-{Guid.NewGuid():N}");
@@ -88,7 +88,7 @@ public sealed class SocketOwnersTests
     }
 
     [Fact]
-    public void Limit_that_is_none_is_the_largest_number() =>
+    public void Unlimited_is_parsed_as_the_maximum_value() =>
         Assert.Equal(
             long.MaxValue,
             PoolerProcesses.OpenFilesOf("Max open files            unlimited            unlimited            files     \n", hard: true));

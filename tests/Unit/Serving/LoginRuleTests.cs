@@ -32,7 +32,7 @@ public sealed class LoginRuleTests
         Assert.Equal(isCertain, new LoginRule(Server(rule)).JudgePooler("app", "10.0.0.9", mode)?.IsCertain);
 
     [Fact]
-    public void A_client_that_has_turned_to_TLS_is_forgotten_without_it() =>
+    public void A_login_with_TLS_supersedes_the_same_earlier_login_without_it() =>
         Assert.Equal([Web], ServingRule.Latest([Web with { Login = Web.Login with { UsesTls = false }, IdleSeconds = 5 }, Web]));
 
     private static AccessFacts Server(string rule) => new(

@@ -41,7 +41,7 @@ public sealed class AdmissionTests
         RejectionsOnlyRefuse(ManagedAccess.Compose).Verify(cases, largestSize: 6);
 
     [Fact]
-    public void The_order_of_an_old_agent_violates_that_property() => Assert.Contains(
+    public void The_rule_order_of_an_old_agent_lets_a_rejection_change_other_logins() => Assert.Contains(
         "Falsifiable",
         Assert.ThrowsAny<Exception>(() => RejectionsOnlyRefuse(ManagedAccess.ComposeAsOldAgent).Verify(300, largestSize: 6)).Message,
         StringComparison.Ordinal);
@@ -63,7 +63,7 @@ public sealed class AdmissionTests
     [InlineData("host all all 10.0.0.0/8 reject;host all all all md5", "reject", "scram-sha-256")]
     [InlineData("host all all all reject;local all all peer;host replication all all reject", "scram-sha-256", "scram-sha-256")]
     [InlineData("host all all 0.0.0.0/0 reject;host all all ::1 md5", "scram-sha-256", "scram-sha-256")]
-    public void Stored_rules_regain_their_rejections_and_what_could_lock_a_pooler_out_is_reported(string rules, string now, string stored)
+    public void Stored_rejections_are_enforced_and_a_bypass_kept_for_poolers_is_reported(string rules, string now, string stored)
     {
         var (config, login) = (Config with { Poolers = [Pooler("10.0.1.1")] }, new SessionLogin("10.0.1.1", "shop", "old", true));
         var verified = ManagedAccess.Compose(Access(rules.Split(';')), config);

@@ -21,7 +21,7 @@ public sealed class HbaRuleTests
     [InlineData("host all all 10.0.0.0 255.255.0.0 md5 # office", "host all all 10.0.0.0/16 md5 # office")]
     [InlineData("local \"a, #b\" all peer map=x", "local \"a, #b\" all peer map=x")]
     [InlineData("hostssl all all ::1 cert", "hostssl all all ::1/128 cert")]
-    public void A_rule_gets_one_spelling(string typed, string rule) => Assert.Equal(rule, HbaRule.Parse(typed).ToString());
+    public void A_rule_is_normalized(string typed, string rule) => Assert.Equal(rule, HbaRule.Parse(typed).ToString());
 
     [Theory]
     [InlineData("host all all 10.0.0.300 md5", "not a valid IP address")]
@@ -34,7 +34,7 @@ public sealed class HbaRuleTests
     [InlineData("include more.conf", "include directives")]
     [InlineData("host \"a all all md5", "not closed")]
     [InlineData("host a a all md5\nhost all all all trust", "one line")]
-    public void A_mistake_is_named(string rule, string cause) =>
+    public void An_invalid_rule_is_refused_with_the_cause(string rule, string cause) =>
         Assert.Contains(cause, Assert.Throws<FormatException>(() => HbaRule.Parse(rule)).Message, StringComparison.Ordinal);
 
     [Theory]
@@ -46,7 +46,7 @@ public sealed class HbaRuleTests
     [InlineData("host replication all all md5", false, true)]
     [InlineData("host all all web1 md5", true, true)]
     [InlineData("host all all samenet md5", false, false)]
-    public void The_matcher_says_when_only_the_server_can_tell(string rule, bool matches, bool isCertain)
+    public void A_match_is_uncertain_when_only_the_server_can_evaluate_the_rule(string rule, bool matches, bool isCertain)
     {
         var matcher = new HbaMatcher(new Dictionary<string, IReadOnlyList<string>> { ["web1"] = ["10.0.0.9"] });
 
@@ -86,7 +86,7 @@ public sealed class HbaRuleTests
             .Rules[index]);
 
     [Fact]
-    public void A_masked_rule_stands_for_the_stored_one()
+    public void A_masked_rule_resolves_to_the_stored_one()
     {
         const string Rule = "host all all all ldap ldapbindpasswd=\"a b\" ldapserver=x";
         var shown = SettingSecrets.ShowRule(Rule);

@@ -15,7 +15,7 @@ public sealed class SettingsFileTests : ParserProperties
     [InlineData(@"work_mem = 'it''s \'#\' a\\b' # why", @"it's '#' a\b")]
     [InlineData("work_mem = ''", "")]
     [InlineData("work_mem = 1MB\n[pg_hba]\nlocal all all peer\nWORK_MEM = 2MB", "2MB")]
-    public void A_line_is_read_as_people_write_it(string text, string value) =>
+    public void Common_variations_of_a_setting_line_are_parsed(string text, string value) =>
         Assert.Equal([("", "work_mem", value)], SettingsFile.Parse(text).Settings!.Entries());
 
     [Theory]
@@ -57,7 +57,7 @@ public sealed class SettingsFileTests : ParserProperties
     [InlineData("enum", null, "Logical", "logical")]
     [InlineData("string", null, "64 mb", "64 mb")]
     [InlineData("string", null, "\"$user\", public", "\"$user\", public")]
-    public void A_value_gets_the_spelling_of_its_type(string type, string? unit, string typed, string value) =>
+    public void A_value_is_normalized_by_its_type(string type, string? unit, string typed, string value) =>
         Assert.Equal(value, SettingText.Normalize(typed, new("", SettingSource.Default) { Type = type, Unit = unit }));
 
     [Theory]

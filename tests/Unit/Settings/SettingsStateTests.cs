@@ -10,10 +10,11 @@ public sealed class SettingsStateTests
     [InlineData("pg01", 7L, 4)]
     [InlineData("pg02", 8L, 4)]
     [InlineData("pg02", null, 4)]
-    public void A_rollout_counts_on_the_nodes_it_has_reached_while_its_lock_is_held(string node, long? held, long revision) => Assert.Equal(
-        revision,
-        new SettingsRecord(new(4), 5) { Rollout = new(new(5), ["pg02"], 7) }
-            .For(node, held is { } created ? new("/master/a", created, new("", "")) : null).Number);
+    public void A_rollout_applies_to_the_nodes_it_has_reached_while_its_lock_is_held(string node, long? held, long revision) =>
+        Assert.Equal(
+            revision,
+            new SettingsRecord(new(4), 5) { Rollout = new(new(5), ["pg02"], 7) }
+                .For(node, held is { } created ? new("/master/a", created, new("", "")) : null).Number);
 
     [Fact]
     public void The_stored_format_stays_readable()

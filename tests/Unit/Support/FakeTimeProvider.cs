@@ -1,8 +1,8 @@
 namespace PgCluster.Tests.Unit.Support;
 
 /// <summary>
-/// A clock that stands still until it is advanced. Timers fire on the advancing thread, in the order they are due, each with the clock at
-/// its own moment. <see cref="WhenTimerAsync"/> tells a test that the code has come to its wait, so that no test has to guess.
+/// A manually advanced clock. Timers fire in order on the advancing thread, each with the clock at its due time. <see
+/// cref="WhenTimerAsync"/> tells a test that the code has begun to wait.
 /// </summary>
 public sealed class FakeTimeProvider : TimeProvider
 {
@@ -26,7 +26,6 @@ public sealed class FakeTimeProvider : TimeProvider
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    /// <summary>Timers that wait now.</summary>
     public int ArmedTimers
     {
         get
@@ -54,7 +53,7 @@ public sealed class FakeTimeProvider : TimeProvider
         }
     }
 
-    /// <summary>Moves the clock on and fires what comes due on the way.</summary>
+    /// <summary>Advances the clock and fires the timers that become due.</summary>
     public void Advance(TimeSpan by)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(by, TimeSpan.Zero);

@@ -5,15 +5,15 @@ using System.Text;
 namespace PgCluster.Tests.Unit.Support;
 
 /// <summary>
-/// Tries a parser with inputs made from a seed: the same few in the quick run, new ones for ten minutes (or FUZZ_SECONDS) in a soak. A
-/// failure names its seed.
+/// Tests a parser with inputs generated from seeds: fixed ones in the quick run, and random ones for ten minutes (or FUZZ_SECONDS) in a
+/// soak. A failure names its seed.
 /// </summary>
 public abstract class ParserProperties
 {
     private const string Characters = "ab01 \t:\\'\"=@/?&%#*,;{}[].-+é€";
 
     [Fact]
-    public async Task Its_properties_hold_for_fixed_seeds()
+    public async Task The_parser_properties_hold_for_fixed_seeds()
     {
         for (var seed = 0; seed < 200; seed++)
         {
@@ -23,7 +23,7 @@ public abstract class ParserProperties
 
     [Fact(Explicit = true)]
     [Trait("Run", "soak")]
-    public async Task Its_properties_hold_for_new_seeds()
+    public async Task The_parser_properties_hold_for_random_seeds()
     {
         var seconds = int.Parse(Environment.GetEnvironmentVariable("FUZZ_SECONDS") ?? "600", CultureInfo.InvariantCulture);
         for (var clock = Stopwatch.StartNew(); clock.Elapsed.TotalSeconds < seconds;)
@@ -32,15 +32,15 @@ public abstract class ParserProperties
         }
     }
 
-    /// <summary>Makes one input and asserts what has to hold.</summary>
+    /// <summary>Generates one input and asserts the properties.</summary>
     protected abstract Task TryAsync(Random random);
 
-    /// <summary>A short text of characters that mean something to one parser or another.</summary>
+    /// <summary>A short string that includes characters special to the parsers.</summary>
     protected static string Word(Random random) => random.GetString(Characters, random.Next(1, 9));
 
     protected static string Damage(Random random, string text) => Encoding.UTF8.GetString(Damage(random, Encoding.UTF8.GetBytes(text)));
 
-    /// <summary>With a few bytes changed, left out or repeated.</summary>
+    /// <summary>Changes, removes or repeats a few bytes.</summary>
     protected static byte[] Damage(Random random, byte[] bytes)
     {
         for (var left = random.Next(1, 4); left > 0 && bytes.Length > 0; left--)
@@ -60,7 +60,7 @@ public abstract class ParserProperties
         return bytes;
     }
 
-    /// <summary>It was read, or refused in the way that callers expect.</summary>
+    /// <summary>Asserts that parsing succeeded or threw the expected exception type.</summary>
     protected static void AssertNoneOr<TRefusal>(Exception? error) => Assert.True(error is null or TRefusal, error?.ToString());
 
     private async Task RunAsync(int seed)

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Tests.Unit.Support;
 
-/// <summary>Keeps what was logged, so that a test can ask by event id.</summary>
+/// <summary>Records log entries with their event ids.</summary>
 public sealed class RecordingLogger<T> : ILogger<T>
 {
     private readonly Lock _sync = new();

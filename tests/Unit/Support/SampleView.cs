@@ -7,7 +7,8 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Tests.Unit.Support;
 
 /// <summary>
-/// A sound cluster to change in one place: pg01 leads on timeline 5, pg02 and pg03 stream from it, the application's pooler leads to it.
+/// A healthy cluster for tests to modify. pg01 is the leader on timeline 5, pg02 and pg03 stream from it, and the application's pooler
+/// points to it.
 /// </summary>
 internal static class SampleView
 {

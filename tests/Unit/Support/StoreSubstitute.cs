@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Unit.Support;
 
 internal static class StoreSubstitute
 {
-    /// <summary>A substitute whose snapshots have whatever its single reads were told to return.</summary>
+    /// <summary>A substitute that builds its snapshots from the results configured for single reads.</summary>
     public static IClusterStore Create()
     {
         var store = Substitute.For<IClusterStore>();

@@ -9,7 +9,7 @@ public sealed class ApplyWatchTests
     [InlineData(0, false, "always away from its slot")]
     [InlineData(4, false, "there at one look of five")]
     [InlineData(1, true, "at work on a large transaction")]
-    public void A_worker_that_is_mostly_away_and_confirms_nothing_is_stuck(int presentEvery, bool busy, string why)
+    public void A_worker_that_is_mostly_inactive_and_confirms_nothing_is_stuck(int presentEvery, bool busy, string why)
     {
         var time = new FakeTimeProvider();
         var watch = new ApplyWatch(time);
@@ -24,7 +24,7 @@ public sealed class ApplyWatchTests
     }
 
     [Fact]
-    public void Whatever_is_confirmed_begins_the_wait_anew()
+    public void A_newly_confirmed_position_restarts_the_timeout()
     {
         var time = new FakeTimeProvider();
         var watch = new ApplyWatch(time);

@@ -6,7 +6,7 @@ namespace PgCluster.Tests.Unit.Switchover;
 public sealed class ConnectionTagTests
 {
     [Fact]
-    public void The_tag_has_the_form_of_the_specification()
+    public void The_tag_has_the_expected_format()
     {
         var tag = new ConnectionTag { Version = "v0.31.0", Type = 'A', Id = Guid.Empty };
 
@@ -24,7 +24,7 @@ public sealed class ConnectionTagTests
     [InlineData('B', false)]
     [InlineData('C', true)]
     [InlineData('D', true)]
-    public void A_tag_is_read_back(char type, bool isNext)
+    public void A_tag_round_trips(char type, bool isNext)
     {
         var tag = new ConnectionTag { Version = "1.0.0", Type = type, Id = Guid.Parse("01234567-89ab-cdef-0123-456789abcdef") };
 
@@ -36,7 +36,7 @@ public sealed class ConnectionTagTests
     [InlineData("GoAlert", 24)]
     [InlineData("PgCluster", 22)]
     [InlineData("ABCDEFGHIJKLMNOPQRST", 11)]
-    public void The_version_is_cut_so_that_the_server_cuts_nothing(string product, int length)
+    public void The_version_is_truncated_to_fit_the_application_name(string product, int length)
     {
         var name = new ConnectionTag { Version = new string('9', 40), Type = 'D', Id = Guid.NewGuid() }.Format(product);
 
@@ -59,7 +59,7 @@ public sealed class ConnectionTagTests
     [InlineData("PgCluster v1 SWO:A:AAAA", "the id is not 16 bytes")]
     [InlineData("PgCluster v1 SWO:A:", "the id is not 16 bytes")]
     [InlineData("PgCluster v1 SWO:A:AAAAAAAAAAAAAAAAAAAA!!", "the id is not 16 bytes")]
-    public void What_is_no_tag_is_said(string name, string expected)
+    public void An_invalid_tag_is_refused_with_the_cause(string name, string expected)
     {
         Assert.Null(ConnectionTag.TryParse(name, ConnectionTag.DefaultProduct, out var error));
         Assert.StartsWith(expected, error, StringComparison.Ordinal);
@@ -73,6 +73,6 @@ public sealed class ConnectionTagTests
     [InlineData("PgCluster", "")]
     [InlineData("PgCluster", "1.0 beta")]
     [InlineData("PgCluster", "1.0\u00e9")]
-    public void What_could_not_be_read_back_is_refused(string product, string version) =>
+    public void A_tag_that_could_not_be_parsed_is_not_formatted(string product, string version) =>
         Assert.Throws<PgClusterException>(() => new ConnectionTag { Version = version, Type = 'A', Id = Guid.Empty }.Format(product));
 }

@@ -11,7 +11,7 @@ public sealed class CopyPartTests
     [InlineData(CopyPart.PagesPerPart + 1, true, 2)]
     [InlineData(CopyPart.PagesPerPart + 1, false, 1)]
     [InlineData(CopyPart.PagesPerPart * 1000, true, 256)]
-    public void A_table_is_divided_without_gap_or_overlap_and_not_without_end(long pages, bool split, int expected)
+    public void A_table_is_split_into_a_bounded_number_of_contiguous_parts(long pages, bool split, int expected)
     {
         var parts = CopyPart.Plan([Table("t", pages)], split);
         Assert.Equal(expected, parts.Count);
@@ -32,7 +32,7 @@ public sealed class CopyPartTests
     }
 
     [Fact]
-    public void The_rest_is_estimated_by_what_finished_parts_have_sent()
+    public void The_remaining_work_is_estimated_from_finished_parts()
     {
         var time = new FakeTimeProvider();
         SwitchoverTable[] tables = [Table("a", 100), Table("b", 100), Table("there", 100)];

@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Unit.Switchover;
 public sealed class DefinitionRulesTests
 {
     [Fact]
-    public void What_belongs_to_a_missing_table_is_not_listed_beside_it()
+    public void The_objects_of_a_missing_table_are_not_listed_separately()
     {
         Definition[] both = [new("table", "public.a", "", "", "", "")];
         Definition[] source =

@@ -2,7 +2,7 @@ using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 
-/// <summary>Two servers between which nothing is in the way.</summary>
+/// <summary>Two servers that are ready for a database move.</summary>
 internal static class Facts
 {
     public static SwitchoverOptions Options { get; } = new() { SourceUri = "postgresql://a/x", TargetUri = "postgresql://b/x" };

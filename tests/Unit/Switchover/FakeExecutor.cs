@@ -3,7 +3,7 @@ using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 
-/// <summary>A leader's work that a test completes.</summary>
+/// <summary>An executor whose tasks the test completes.</summary>
 internal sealed class FakeExecutor : ISwitchoverExecutor
 {
     public TaskCompletionSource Sync { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);

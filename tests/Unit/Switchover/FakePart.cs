@@ -12,7 +12,7 @@ internal sealed class FakePart : IPausable
 
     public TaskCompletionSource Resumed { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>When set, the pause never ends by its token.</summary>
+    /// <summary>When set, the pause ignores cancellation.</summary>
     public bool IsDeaf { get; init; }
 
     public Exception? ResumeError { get; set; }

@@ -3,7 +3,7 @@ using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 
-/// <summary>Everything a run works with: notes what is called, fails or lets go when told to.</summary>
+/// <summary>Fakes all dependencies of a run. It records calls, and fails or loses a pause on request.</summary>
 internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverParticipants, IClientRoute
 {
     private readonly CancellationTokenSource _calledOff = new();
@@ -24,7 +24,7 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public void Fail(string call, PgClusterException how) => _failures[call] = how;
 
-    /// <summary>When this is called, the nodes, the poolers or the fence let go.</summary>
+    /// <summary>Makes the nodes, the poolers or the fence stop blocking writes during the given call.</summary>
     public void LetGo(string call, string who) => _lettingGo[call] = who;
 
     public Task<string> LockAsync(CancellationToken cancellationToken) => NoteAsync("lock");

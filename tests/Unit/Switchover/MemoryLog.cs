@@ -3,7 +3,7 @@ using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 
-/// <summary>The log in memory, with a line that can be cut.</summary>
+/// <summary>An in-memory log that can simulate a lost connection.</summary>
 internal sealed class MemoryLog : ISwitchoverControl
 {
     private readonly Lock _sync = new();
@@ -80,7 +80,7 @@ internal sealed class MemoryLog : ISwitchoverControl
             {
                 log.ThrowIfCut();
 
-                // What was appended since the read is not waited for.
+                // Return immediately if messages were appended since the last read.
                 return log._messages.Count > _readTo ? Task.CompletedTask : log._more.Task.WaitAsync(cancellationToken);
             }
         }

@@ -32,7 +32,7 @@ internal static class Messages
             Position = Interlocked.Increment(ref _position),
         };
 
-    /// <summary>A view of a cluster of two in each of the states, reached by the messages that lead there.</summary>
+    /// <summary>The view of two participants in the given state, built by applying messages.</summary>
     public static SwitchoverView ViewIn(SwitchoverState state)
     {
         var view = SwitchoverView.Initial;

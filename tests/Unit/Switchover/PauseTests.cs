@@ -27,7 +27,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task Shutdown_while_paused_ends()
+    public async Task Shutdown_while_paused_resumes_the_part_and_completes()
     {
         var part = new FakePart();
         var lifecycle = await PausedAsync(part);
@@ -41,7 +41,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task Pause_then_resume_is_ready_again()
+    public async Task Resume_after_a_pause_returns_to_Ready()
     {
         var part = new FakePart();
         var lifecycle = await PausedAsync(part);
@@ -69,7 +69,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task A_pause_that_fails_leaves_it_ready()
+    public async Task A_failed_pause_returns_to_Ready()
     {
         var part = new FakePart();
         var lifecycle = await ReadyAsync(part);
@@ -83,7 +83,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task What_is_out_of_order_is_refused()
+    public async Task Calls_in_the_wrong_state_are_refused()
     {
         var lifecycle = new PauseLifecycle(null);
         await RefusedAsync("not started", () => lifecycle.PauseAsync(Token));
@@ -98,7 +98,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task All_parts_pause()
+    public async Task A_group_pause_waits_for_all_parts()
     {
         FakePart[] parts = [new(), new()];
         var pause = new PauseGroup(parts).PauseAsync(Token);
@@ -115,7 +115,7 @@ public sealed class PauseTests
     [InlineData("before", false)]
     [InlineData("after success", false)]
     [InlineData("after success", true)]
-    public async Task A_cancelled_pause_resumes_all(string when, bool isDeaf)
+    public async Task A_canceled_pause_resumes_all_parts(string when, bool isDeaf)
     {
         FakePart[] parts = [new(), new() { IsDeaf = isDeaf }];
         using var caller = new CancellationTokenSource();
@@ -137,7 +137,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task A_failed_part_resumes_all_and_its_error_comes_out()
+    public async Task A_failed_part_resumes_all_parts_and_its_error_is_propagated()
     {
         FakePart[] parts = [new(), new(), new() { IsDeaf = true }];
         parts[0].Pause.SetResult();
@@ -152,7 +152,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task A_part_that_fails_to_resume_keeps_no_other_from_it()
+    public async Task A_failed_resume_does_not_prevent_the_other_parts_from_resuming()
     {
         FakePart[] parts = [new() { ResumeError = new InvalidOperationException("stuck") }, new()];
 

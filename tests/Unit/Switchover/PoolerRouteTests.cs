@@ -69,7 +69,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task There_it_announces_stops_activates_confirms_and_resumes()
+    public async Task A_cutover_announces_pauses_activates_confirms_and_resumes()
     {
         await using var route = Open();
 
@@ -92,7 +92,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Back_it_takes_the_redirect_away_and_confirms_the_primary()
+    public async Task A_rollback_removes_the_redirect_and_confirms_the_primary()
     {
         _redirect = (Wanted with { State = RedirectState.Active, RunId = Guid.Empty }).ToJson();
         await using var route = Open(back: true);
@@ -112,7 +112,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     [InlineData(true, "elsewhere")]
     [InlineData(false, "another run's")]
     [InlineData(false, "unreadable")]
-    public async Task Clients_that_are_not_where_the_route_begins_are_not_led(bool back, string? standing)
+    public async Task Preparation_fails_if_the_existing_redirect_does_not_match_the_route(bool back, string? standing)
     {
         var active = Wanted with { State = RedirectState.Active };
         _redirect = standing switch
@@ -133,7 +133,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_objection_ends_the_preparation_and_the_release_takes_the_announcement_back()
+    public async Task A_pooler_objection_fails_the_preparation_and_release_removes_the_pending_redirect()
     {
         _objection = "no template";
         await using var route = Open();
@@ -146,7 +146,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task After_the_flip_nothing_takes_the_announcement_back()
+    public async Task The_pending_redirect_is_kept_after_the_cutover_even_if_activation_fails()
     {
         await using var route = Open();
         await route.PrepareAsync(Token);
@@ -161,7 +161,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Disposing_lets_clients_go_on_and_leaves_the_announcement_to_who_can_see_the_pointer()
+    public async Task Dispose_resumes_the_poolers_and_keeps_the_pending_redirect()
     {
         var route = Open();
         await route.PrepareAsync(Token);
@@ -175,7 +175,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Release_tries_everything_and_names_the_first_that_failed()
+    public async Task Release_attempts_every_cleanup_and_reports_the_first_failure()
     {
         await using var route = Open();
         await route.PrepareAsync(Token);
@@ -190,7 +190,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_stop_is_good_for_the_budgets_of_a_failover_and_no_longer()
+    public async Task The_pause_counts_as_lost_after_the_failover_timeouts()
     {
         await using var route = Open();
         await route.PrepareAsync(Token);
@@ -205,7 +205,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_stop_ends_with_the_lock()
+    public async Task The_pause_counts_as_lost_when_the_lock_is_lost()
     {
         await using var route = Open();
         await route.PrepareAsync(Token);
@@ -221,7 +221,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     [InlineData("a b", 5432, "orders")]
     [InlineData("db.new", 0, "orders")]
     [InlineData("db.new", 5432, "")]
-    public void A_target_that_no_pooler_could_lead_to_is_refused(string host, int port, string database)
+    public void An_invalid_redirect_target_is_refused(string host, int port, string database)
     {
         var error = Assert.Throws<PgClusterException>(() => Open(redirect: Wanted with { Host = host, Port = port, Database = database }));
 

@@ -7,21 +7,21 @@ public sealed class RedirectDeciderTests
 {
     private static readonly Guid Run = Guid.Parse("11111111-2222-3333-4444-555555555555");
 
-    // The pointer is state@run; - is none; the patience is 25 s.
+    // The pointer is state@run, or - for none. The grace period is 25 s.
     [Theory]
-    // Flipped: at once, whether or not the client still lives.
+    // After the cutover the redirect is activated immediately, whether or not the client still runs.
     [InlineData("use_next_db@own", 0, RedirectAction.Activate)]
     [InlineData("use_next_db@own", 60, RedirectAction.Activate)]
-    // It may still flip.
+    // The cutover may still happen.
     [InlineData("in_progress@own", 0, RedirectAction.None)]
     [InlineData("in_progress@own", 60, RedirectAction.None)]
-    // Aborted, but only when nobody is at work any more.
+    // The redirect of an aborted move is withdrawn only after the lock has been free for the grace period.
     [InlineData("idle@own", 0, RedirectAction.None)]
     [InlineData("idle@own", 24, RedirectAction.None)]
     [InlineData("idle@own", 25, RedirectAction.Withdraw)]
     [InlineData("-", 0, RedirectAction.None)]
     [InlineData("-", 25, RedirectAction.Withdraw)]
-    // Another run's pointer says nothing good of this one.
+    // The pointer of another run counts as an abort of this one.
     [InlineData("use_next_db@other", 0, RedirectAction.None)]
     [InlineData("use_next_db@other", 25, RedirectAction.Withdraw)]
     [InlineData("in_progress@other", 25, RedirectAction.Withdraw)]
@@ -33,7 +33,7 @@ public sealed class RedirectDeciderTests
     [InlineData("idle@own")]
     [InlineData("use_next_db@own")]
     [InlineData("-")]
-    public void One_in_force_is_left_alone(string pointer) =>
+    public void An_active_redirect_is_not_changed(string pointer) =>
         Assert.Equal(RedirectAction.None, Decide(RedirectState.Active, pointer, 3600));
 
     private static RedirectAction Decide(RedirectState state, string pointer, int unattended) => RedirectDecider.Decide(

@@ -36,7 +36,7 @@ public sealed class RedirectSettlerTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task What_was_flipped_is_activated_under_the_clients_own_lock_too()
+    public async Task A_redirect_is_activated_after_the_cutover_even_while_the_lock_is_held()
     {
         Points(SourcePointer.UseNextDatabase);
 
@@ -49,7 +49,7 @@ public sealed class RedirectSettlerTests
     }
 
     [Fact]
-    public async Task What_was_aborted_is_withdrawn_when_the_lock_has_been_free_for_long_enough_without_a_break()
+    public async Task An_aborted_redirect_is_withdrawn_after_the_lock_stays_free_for_the_grace_period()
     {
         Points("idle");
         await _settler.ReconcileAsync(locked: false, Token);
@@ -68,7 +68,7 @@ public sealed class RedirectSettlerTests
     }
 
     [Fact]
-    public async Task An_earlier_runs_time_does_not_count()
+    public async Task The_grace_period_restarts_for_a_new_run()
     {
         Points("idle");
         await _settler.ReconcileAsync(locked: false, Token);
@@ -81,7 +81,7 @@ public sealed class RedirectSettlerTests
     }
 
     [Fact]
-    public async Task A_pointer_that_cannot_be_read_changes_nothing_and_stops_nobody()
+    public async Task An_unreadable_pointer_changes_nothing_and_does_not_throw()
     {
         _server.Queries.ReadPointerAsync("orders", Arg.Any<CancellationToken>())
             .ThrowsAsync(new PgClusterException(Reason.PostgresUnavailable, "no answer"));
@@ -94,7 +94,7 @@ public sealed class RedirectSettlerTests
     }
 
     [Fact]
-    public async Task Without_a_pending_redirect_nobody_is_asked()
+    public async Task The_server_is_not_queried_without_a_pending_redirect()
     {
         Stands(null);
         await _settler.ReconcileAsync(locked: false, Token);

@@ -10,7 +10,7 @@ public sealed class RedirectTests
     [InlineData("b", "b", false)]
     [InlineData("bc", "a", true)]
     [InlineData("", "a", true)]
-    public void It_leaves_a_server_that_takes_no_writes_for_the_only_one_that_does(string writable, string host, bool noPrimary)
+    public void A_redirect_moves_from_a_read_only_server_to_the_only_writable_one(string writable, string host, bool noPrimary)
     {
         var standing = new Redirect(Guid.Empty, RedirectState.Active, "a", 1, "new", "old") { NoPrimary = !noPrimary };
 
@@ -32,7 +32,7 @@ public sealed class RedirectTests
         Assert.Equal(redirect, Redirect.FromJson(redirect.ToJson()));
     }
 
-    // Whatever is half a record leads nowhere; taken for a whole one it would lead clients into the void.
+    // An incomplete record must be rejected, or poolers would point to an invalid target.
     [Theory]
     [InlineData(null)]
     [InlineData("")]
@@ -44,5 +44,5 @@ public sealed class RedirectTests
     [InlineData("""{"state":"Active","host":"h","port":0,"database":"d","source_database":"s"}""")]
     [InlineData("""{"state":"Active","host":"h","port":5432,"source_database":"s"}""")]
     [InlineData("""{"state":"Active","host":"h","port":5432,"database":"d"}""")]
-    public void What_no_pooler_could_follow_is_no_redirect(string? json) => Assert.Null(Redirect.FromJson(json));
+    public void An_invalid_or_incomplete_redirect_parses_to_null(string? json) => Assert.Null(Redirect.FromJson(json));
 }

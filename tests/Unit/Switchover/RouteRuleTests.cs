@@ -43,7 +43,7 @@ public sealed class RouteRuleTests
     }
 
     [Fact]
-    public void Clients_that_have_left_the_cluster_can_move_on_or_return_but_not_stay()
+    public void Redirected_clients_can_move_again_or_return_but_not_to_their_current_database()
     {
         var away = Target("db3", "app", Theirs) with { State = RedirectState.Active };
         var servers = new MoveServers(new PrimaryAddress("db3", 5432), Theirs);

@@ -55,7 +55,7 @@ public sealed class SchemaComparisonTests
 
     [Theory]
     [MemberData(nameof(Rows))]
-    public void SW_Schema_each_difference_is_found_and_nothing_else(int row)
+    public void Each_schema_difference_is_reported_exactly_once(int row)
     {
         var (what, refuses, target) = Differences[row];
         var found = Assert.Single(SchemaComparison.Compare(Whole, target));
@@ -64,11 +64,11 @@ public sealed class SchemaComparisonTests
     }
 
     [Fact]
-    public void SW_Schema_the_same_schema_has_no_difference()
+    public void An_identical_schema_and_unrelated_target_objects_are_no_difference()
     {
         Assert.Empty(SchemaComparison.Compare(Whole, Whole));
 
-        // What the target has besides is nobody's business.
+        // Additional objects on the target are ignored.
         Assert.Empty(SchemaComparison.Compare(Whole, Whole with
         {
             Tables = [.. Whole.Tables, Facts.Table("more")],
@@ -80,7 +80,7 @@ public sealed class SchemaComparisonTests
     }
 
     [Fact]
-    public void SW_Schema_a_key_that_nothing_on_the_target_stands_for_is_missed()
+    public void A_key_without_an_equivalent_on_the_target_prevents_the_move()
     {
         var partial = new SwitchoverUnique(Facts.Name("t"), "t_pkey", ["id"], "WHERE (id > 5)");
         var found = SchemaComparison.Compare(Whole, Table(t => t with { Key = [] }) with { Uniques = [partial] });
@@ -88,7 +88,7 @@ public sealed class SchemaComparisonTests
     }
 
     [Fact]
-    public void SW_Schema_a_check_of_a_domain_counts_where_a_column_is_of_it()
+    public void A_domain_check_on_the_target_prevents_the_move_if_a_column_uses_the_domain()
     {
         var source = new SwitchoverCatalog([Facts.Table("t", Facts.Column("c", "public.\"Small\""))], []);
         var target = source with { Checks = [new(Facts.Name("Small"), "c", "CHECK ((VALUE > 0))")] };
@@ -96,11 +96,11 @@ public sealed class SchemaComparisonTests
     }
 
     [Fact]
-    public void SW_Schema_a_unique_index_over_the_same_columns_will_do_for_a_key() =>
+    public void A_unique_index_on_the_same_columns_substitutes_for_a_key() =>
         Assert.DoesNotContain(SchemaComparison.Compare(Whole, Table(t => t with { Key = [] })), d => d.What == "key");
 
     [Fact]
-    public void SW_Schema_what_the_target_takes_in_addition_refuses_nothing()
+    public void A_more_permissive_target_column_does_not_prevent_the_move()
     {
         var strict = Whole with { Tables = [Facts.Table("t", Column with { NotNull = true }), Whole.Tables[1]] };
         Assert.Equal(

@@ -10,7 +10,7 @@ public sealed class SchemaTransferRulesTests
     [InlineData("pg_dump (PostgreSQL) 18beta1", 18)]
     [InlineData("pg_dump (PostgreSQL) 17.5\n", 17)]
     [InlineData("command not found", null)]
-    public void The_major_version_is_read_from_what_pg_dump_says(string said, int? major) =>
+    public void The_major_version_is_parsed_from_pg_dump_output(string said, int? major) =>
         Assert.Equal(major, SchemaTool.ReadMajor(said));
 
     [Theory]
@@ -21,7 +21,7 @@ public sealed class SchemaTransferRulesTests
     [InlineData("foreign-data wrapper w", "DROP FOREIGN DATA WRAPPER IF EXISTS w CASCADE")]
     [InlineData("cast (public.a AS text)", "DROP CAST IF EXISTS (public.a AS text) CASCADE")]
     [InlineData("function public.f(integer)", "DROP FUNCTION IF EXISTS public.f(integer) CASCADE")]
-    public void Objects_are_dropped_as_what_they_are(string name, string statement) =>
+    public void The_DROP_statement_matches_the_object_type(string name, string statement) =>
         Assert.Equal(statement, SchemaTransfer.DropStatement(name));
 
     [Fact]

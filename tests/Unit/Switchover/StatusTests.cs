@@ -27,11 +27,11 @@ public sealed class StatusTests
 
     [Theory]
     [MemberData(nameof(Ids))]
-    public void Both_databases_have_to_be_the_right_ones(Guid current, Guid next, string? expected) =>
+    public void A_participant_must_report_the_expected_ids_of_both_databases(Guid current, Guid next, string? expected) =>
         Assert.Equal(expected, NodeValidation.CheckIds(Data(current, next), Current, Next));
 
     [Fact]
-    public void A_name_is_mapped_to_its_node()
+    public void An_application_name_is_mapped_to_its_participant()
     {
         var (node, connection) = StatusAggregator.Identify(new("foobar", IsNext: true, 3));
         Assert.Equal("unknown-foobar", node);
@@ -53,7 +53,7 @@ public sealed class StatusTests
     [InlineData("1.0.0:D:next", null)]
     [InlineData("1.0.0:A,1.0.1:B", "the participant's connections report different versions: 1.0.0 and 1.0.1")]
     [InlineData("1.0.0:A,1.0.0:B,1.0.0:C:next", null)]
-    public void Connections_have_to_be_where_they_belong(string connections, string? expected)
+    public void The_connections_of_a_participant_must_match_their_database_and_version(string connections, string? expected)
     {
         var list = connections.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(text => text.Split(':')).Select(parts =>
             new SwitchoverConnectionCount { Name = "x", Version = parts[0], Type = parts[1], IsNext = parts.Length > 2, Count = 1 })
@@ -63,7 +63,7 @@ public sealed class StatusTests
     }
 
     [Fact]
-    public void Participants_and_strangers_come_together()
+    public void The_status_lists_participants_and_unknown_connections()
     {
         var view = SwitchoverView.Initial with
         {

@@ -26,7 +26,7 @@ public sealed class SwitchoverLeaderTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_run_that_is_called_off_knows_it_while_it_syncs_and_while_it_executes(bool executes)
+    public async Task Cancellation_is_signaled_both_while_syncing_and_while_executing(bool executes)
     {
         var begun = _leader.BeginAsync(Token);
         await _time.WhenTimerAsync(Limits.HelloWindow).WaitAsync(Budget, Token);

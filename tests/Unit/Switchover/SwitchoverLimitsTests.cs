@@ -17,7 +17,7 @@ public sealed class SwitchoverLimitsTests
     };
 
     [Fact]
-    public void The_defaults_are_the_specifications()
+    public void The_defaults_are_valid_and_have_the_expected_values()
     {
         var limits = new SwitchoverLimits();
 
@@ -34,7 +34,7 @@ public sealed class SwitchoverLimitsTests
 
     [Theory]
     [MemberData(nameof(Wrong))]
-    public void A_bad_combination_names_both(SwitchoverLimits limits, string first, string second)
+    public void An_invalid_combination_names_both_limits(SwitchoverLimits limits, string first, string second)
     {
         var error = Assert.Throws<PgClusterException>(limits.Validate);
 

@@ -10,7 +10,7 @@ public sealed class SwitchoverMessageTextTests
     [InlineData(SwitchoverMessageType.Hello, "hello")]
     [InlineData(SwitchoverMessageType.ResetEnd, "reset-end")]
     [InlineData(SwitchoverMessageType.Cancel, "cancel")]
-    public void A_message_survives_the_log(SwitchoverMessageType type, string name)
+    public void A_message_round_trips_through_the_log_format(SwitchoverMessageType type, string name)
     {
         var at = new DateTimeOffset(2030, 1, 2, 3, 4, 5, TimeSpan.Zero);
         var message = Message(type, Id(7), Leader) with { Position = 12, At = at };
@@ -33,7 +33,7 @@ public sealed class SwitchoverMessageTextTests
     [InlineData("""{"id": 3, "node": "x", "type": "reset", "ack_id": null}""")]
     [InlineData(
         """{"id":"00000000-0000-0000-0000-000000000001","node":"00000000-0000-0000-0000-000000000001","type":"dance","ack_id":"00000000-0000-0000-0000-000000000000"}""")]
-    public void What_is_no_message_is_invalid_and_cancels(string json)
+    public void A_malformed_message_is_invalid_and_cancels_the_move(string json)
     {
         var message = SwitchoverMessageText.Read(3, default, json);
 

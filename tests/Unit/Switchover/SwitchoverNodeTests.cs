@@ -7,10 +7,10 @@ namespace PgCluster.Tests.Unit.Switchover;
 
 public sealed class SwitchoverNodeTests : IAsyncDisposable
 {
-    // Far more than it takes: a machine that does much else, too, may let a test wait for its turn.
+    // Generous, because a busy machine may delay the test.
     private static readonly TimeSpan Budget = TimeSpan.FromMinutes(2);
 
-    /// <summary>A leader's silence is far away, so that no step of the clock comes near it unless a test means it.</summary>
+    /// <summary>A long leader timeout, so that tests reach it only on purpose.</summary>
     private static readonly SwitchoverLimits Limits = new() { LeaderTimeout = TimeSpan.FromHours(1) };
 
     private readonly FakeTimeProvider _time = new();
@@ -38,7 +38,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_run_goes_through_to_its_end()
+    public async Task A_run_completes_and_resumes_all_participants()
     {
         await IdleAsync();
         Assert.Equal(Leader, _other.View.Leader);
@@ -78,7 +78,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Execute_needs_idle()
+    public async Task Execute_requires_the_Idle_state()
     {
         await RefusedAsync();
         await IdleAsync();
@@ -94,7 +94,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Reset_after_the_flip_is_refused_and_changes_nothing()
+    public async Task A_reset_after_the_cutover_is_refused_and_changes_nothing()
     {
         await IdleAsync();
         var before = _log.Messages.Count;
@@ -108,7 +108,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_database_that_is_gone_keeps_nobody_paused()
+    public async Task Participants_resume_when_the_database_is_unreachable()
     {
         await ExecutingAsync();
         _log.IsCut = true;
@@ -136,7 +136,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_failure_of_the_leaders_work_reaches_everybody_and_a_resume_is_tried_again()
+    public async Task An_executor_failure_reaches_all_participants_and_a_failed_resume_is_retried()
     {
         _otherPart.ResumeError = new InvalidOperationException("stuck");
         await ExecutingAsync();

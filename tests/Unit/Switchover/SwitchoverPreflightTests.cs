@@ -12,7 +12,7 @@ public sealed class SwitchoverPreflightTests
 
     private static readonly SwitchoverFacts SchemaGood = Target(t => t with { Catalog = new([], []) });
 
-    // Name of the check, how it ends, facts and options that make it so. Where it passes is told by the good facts, with the same options.
+    // The check, its expected status, and the facts and options that cause it. The same check must pass with the good facts.
     private static readonly (string Check, CheckStatus Status, SwitchoverFacts Facts, SwitchoverOptions Options)[] Findings =
     [
         ("Options", CheckStatus.Failed, Facts.Good, Facts.Options with { Jobs = 0 }),
@@ -157,7 +157,7 @@ public sealed class SwitchoverPreflightTests
 
     [Theory]
     [MemberData(nameof(Rows))]
-    public void SW_Preflight_names_each_finding_once_with_evidence_and_remedy(int row)
+    public void Each_finding_is_reported_once_with_evidence_and_remedy(int row)
     {
         var (name, status, facts, options) = Findings[row];
         var assessment = SwitchoverPreflight.Assess(facts, options);
@@ -173,7 +173,7 @@ public sealed class SwitchoverPreflightTests
 
     [Theory]
     [MemberData(nameof(Rows))]
-    public void SW_Preflight_passes_each_check_where_nothing_is_in_the_way(int row)
+    public void Each_check_passes_on_suitable_servers(int row)
     {
         var (name, _, _, options) = Findings[row];
         var good = options.CopySchema ? SchemaGood : Facts.Good;
@@ -183,7 +183,7 @@ public sealed class SwitchoverPreflightTests
     }
 
     [Fact]
-    public void SW_Preflight_finds_good_servers_ready_with_either_engine()
+    public void Suitable_servers_are_ready_with_either_engine()
     {
         foreach (var options in new[] { Facts.Options, Logical, Changelog, Facts.Options with { Stop = SwitchoverStop.Gate } })
         {
@@ -198,7 +198,7 @@ public sealed class SwitchoverPreflightTests
     }
 
     [Fact]
-    public void SW_Preflight_checks_have_names_of_their_own()
+    public void Check_names_are_unique()
     {
         foreach (var options in new[] { Logical, Changelog, Schema })
         {
@@ -208,7 +208,7 @@ public sealed class SwitchoverPreflightTests
     }
 
     [Fact]
-    public void SW_Preflight_chooses_the_engine_and_says_why()
+    public void The_engine_is_chosen_from_the_capabilities_of_the_servers()
     {
         var noLogical = Source(s => s with { WalLevel = "replica" });
         var neither = noLogical with { Target = noLogical.Target with { CanSetReplicationRole = false } };
@@ -225,7 +225,7 @@ public sealed class SwitchoverPreflightTests
     }
 
     [Fact]
-    public void SW_Preflight_needs_less_without_a_way_back()
+    public void The_target_has_fewer_requirements_without_reverse_replication()
     {
         var facts = Target(s => s with { WalLevel = "replica", CanCreate = false });
         Assert.Equal(SwitchoverEngine.Logical, SwitchoverPreflight.Assess(facts, Facts.Options with { WayBack = false }).Engine);
@@ -234,7 +234,7 @@ public sealed class SwitchoverPreflightTests
     }
 
     [Fact]
-    public void SW_Preflight_from_16_on_a_member_of_pg_create_subscription_may_subscribe()
+    public void From_PostgreSQL_16_a_member_of_pg_create_subscription_may_subscribe()
     {
         var facts = Target(s => s with { VersionNumber = 160001, Superuser = false, CanSubscribe = true });
         Assert.True(SwitchoverPreflight.Assess(facts, Logical with { WayBack = false }).Ready);
@@ -255,7 +255,7 @@ public sealed class SwitchoverPreflightTests
     }
 
     [Fact]
-    public void A_source_that_was_left_is_refused_with_what_to_do()
+    public void A_source_that_was_already_moved_is_refused_with_a_remedy()
     {
         var assessment = SwitchoverPreflight.Assess(Source(s => s with { State = "use_next_db" }), Facts.Options);
         Assert.False(assessment.Ready);

@@ -49,7 +49,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [InlineData("open", "close unfence release cancel close turnback unquiet")]
     [InlineData("copy", "cancel")]
     [InlineData("prepare", "release cancel")]
-    public async Task A_step_that_fails_before_the_flip_is_taken_back_to_the_source(string call, string undone)
+    public async Task A_failure_before_the_cutover_rolls_back_to_the_source(string call, string undone)
     {
         _fake.Fail(call, new PgClusterException(Reason.PostgresUnavailable, "gone"));
 
@@ -61,7 +61,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_flip_that_did_not_happen_is_taken_back()
+    public async Task A_cutover_that_certainly_failed_is_rolled_back()
     {
         _fake.Fail("flip", new PgClusterException(Reason.PlanStale, "it was reset").AsUndoSafe());
 
@@ -73,7 +73,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task After_a_flip_of_which_nobody_knows_nothing_is_decided()
+    public async Task A_cutover_with_an_unknown_outcome_only_unlocks_and_needs_an_operator()
     {
         _fake.Fail("flip", new PgClusterException(Reason.PostgresUnavailable, "the source does not answer"));
 
@@ -87,7 +87,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [InlineData("nodes", "one restarted")]
     [InlineData("poolers", "a pooler is no longer paused")]
     [InlineData("fence", "the session that held the table locks was lost")]
-    public async Task Whoever_lets_go_before_the_flip_calls_it_off(string who, string why)
+    public async Task Losing_a_pause_or_the_fence_before_the_cutover_cancels_the_move(string who, string why)
     {
         _fake.LetGo("sequences", who);
 
@@ -99,7 +99,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_nodes_cannot_stop_a_run_after_the_flip()
+    public async Task Participants_cannot_stop_a_run_after_the_cutover()
     {
         _fake.LetGo("flip", "nodes");
 
@@ -113,7 +113,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [InlineData(SwitchoverEngine.Changelog, false, "shop", false)]
     [InlineData(SwitchoverEngine.Logical, true, "shop", false)]
     [InlineData(SwitchoverEngine.Logical, false, "bank", false)]
-    public void Only_a_run_of_the_same_tables_and_engine_is_gone_on_with(
+    public void Only_a_run_with_the_same_tables_engine_and_direction_is_resumed(
         SwitchoverEngine engine, bool rollback, string schema, bool expected)
     {
         var before = new SwitchoverDefinition(_options with { Schemas = [schema], Jobs = 7 }, engine, rollback);
@@ -123,7 +123,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_status_carries_words_and_numbers()
+    public void A_status_round_trips_with_its_text_and_progress()
     {
         var progress = new SwitchoverProgress(3, 1, 50, 5, 5_000, 500, 1.5, 13.5, "public.t");
 

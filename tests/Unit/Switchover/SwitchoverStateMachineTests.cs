@@ -14,7 +14,7 @@ public sealed class SwitchoverStateMachineTests
     private static readonly S[] States = Enum.GetValues<S>();
     private static readonly T[] Types = Enum.GetValues<T>();
 
-    /// <summary>What moves on, when it answers the current message; all the rest of the table follows from the general rules.</summary>
+    /// <summary>The transitions for a message that acknowledges the current one. All other cases follow from the general rules.</summary>
     private static readonly Dictionary<(S, T), S> Moves = new()
     {
         [(S.Resetting, T.Hello)] = S.Resetting,
@@ -45,7 +45,7 @@ public sealed class SwitchoverStateMachineTests
 
     [Theory]
     [MemberData(nameof(Table))]
-    public void A6_every_message_in_every_state(S state, T type, bool answersCurrent)
+    public void Every_message_in_every_state_has_the_expected_transition(S state, T type, bool answersCurrent)
     {
         var before = ViewIn(state);
         var message = Message(type, !answersCurrent ? Id(77) : type == T.Cancel ? before.Reset : before.Current, Leader);
@@ -114,7 +114,7 @@ public sealed class SwitchoverStateMachineTests
     }
 
     [Fact]
-    public void The_leader_counts_syncs_pauses_and_executes()
+    public void The_leader_collects_participants_then_syncs_pauses_and_executes()
     {
         var view = SwitchoverView.Initial;
         Send(T.Reset, Guid.Empty, Other);
@@ -157,7 +157,7 @@ public sealed class SwitchoverStateMachineTests
     }
 
     [Fact]
-    public void An_operators_cancel_counts_always_and_a_participants_only_for_its_own_reset()
+    public void An_operator_can_always_cancel_and_a_participant_only_for_the_current_reset()
     {
         foreach (var state in States.Where(state => state != S.Unknown))
         {
@@ -170,7 +170,7 @@ public sealed class SwitchoverStateMachineTests
     }
 
     [Fact]
-    public void A_malformed_hello_cancels_and_breaks_nobody()
+    public void A_malformed_hello_cancels_the_reset_and_a_new_reset_still_works()
     {
         foreach (var data in new[] { "{", "3", "{}", "null", """{"can_exec": "x"}""" })
         {
@@ -190,7 +190,7 @@ public sealed class SwitchoverStateMachineTests
     [InlineData(S.Syncing)]
     [InlineData(S.Pausing)]
     [InlineData(S.Executing)]
-    public void A_node_that_appears_aborts(S state)
+    public void A_new_participant_aborts_the_move(S state)
     {
         var (after, effects) = SwitchoverStateMachine.Apply(ViewIn(state), Message(T.Hello, Guid.Empty, Stranger), Other);
 
@@ -248,7 +248,7 @@ public sealed class SwitchoverStateMachineTests
     [Fact]
     public void No_sequence_leaves_a_node_paused_outside_a_run()
     {
-        // Steps are biased to the message that moves on, or runs would hardly ever get far.
+        // Steps are biased to the message that advances the state, or runs would rarely get far.
         var step = Gen.Choose(0, 99)
             .SelectMany(dice => Gen.Elements(Types).SelectMany(type => Gen.Choose(1, 3).Select(node => (dice, type, node))));
         Prop.ForAll(step.ListOf().Select(steps => steps.ToList()).ToArbitrary(), steps =>
@@ -286,9 +286,9 @@ public sealed class SwitchoverStateMachineTests
     }
 
     [Fact]
-    public void The_property_reaches_pauses()
+    public void The_generated_messages_can_reach_the_paused_states()
     {
-        // What the property above walks through has to come to a pause at all, or it would hold of anything.
+        // The property above would be vacuous if its sequences never reached a pause.
         var view = SwitchoverView.Initial;
         var states = new List<S>();
         foreach (var node in new[] { 1, 1, 2, 1, 1, 1, 1, 2, 1 })

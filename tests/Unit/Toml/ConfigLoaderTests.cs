@@ -68,7 +68,7 @@ public sealed class ConfigLoaderTests : IDisposable
     }
 
     [Fact]
-    public void A_file_that_is_not_there_is_said_by_name()
+    public void A_missing_file_is_reported_by_name()
     {
         var path = Path.Combine(_directory, "none.toml");
 
@@ -77,13 +77,13 @@ public sealed class ConfigLoaderTests : IDisposable
     }
 
     [Fact]
-    public void A_directory_is_no_file() => AssertRefused(_directory, "is a directory");
+    public void A_directory_is_refused() => AssertRefused(_directory, "is a directory");
 
     [Fact]
-    public void A_path_no_file_can_have_is_refused() => AssertRefused(Path.Combine(_directory, "a\0b"), "");
+    public void An_invalid_path_is_refused() => AssertRefused(Path.Combine(_directory, "a\0b"), "");
 
     [Fact]
-    public void What_is_not_utf_8_is_said_with_its_place()
+    public void Invalid_UTF8_is_reported_with_its_position()
     {
         var path = Write("");
         File.WriteAllBytes(path, [.. "[cluster]\nname = '"u8, 0xC3, (byte)'\'']);

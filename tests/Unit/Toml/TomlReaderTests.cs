@@ -21,7 +21,7 @@ public sealed class TomlReaderTests
     [InlineData("9223372036854775807", long.MaxValue)]
     [InlineData("-9223372036854775808", long.MinValue)]
     [InlineData("0x7fffffffffffffff", long.MaxValue)]
-    public void Integers(string toml, long expected) => Assert.Equal(expected, Value<ConfigValue.Integer>(toml).Value);
+    public void Integers_are_parsed(string toml, long expected) => Assert.Equal(expected, Value<ConfigValue.Integer>(toml).Value);
 
     [Theory]
     [InlineData("1.5", 1.5)]
@@ -34,17 +34,17 @@ public sealed class TomlReaderTests
     [InlineData("inf", double.PositiveInfinity)]
     [InlineData("-inf", double.NegativeInfinity)]
     [InlineData("+nan", double.NaN)]
-    public void Floats(string toml, double expected) => Assert.Equal(expected, Value<ConfigValue.Number>(toml).Value);
+    public void Floats_are_parsed(string toml, double expected) => Assert.Equal(expected, Value<ConfigValue.Number>(toml).Value);
 
     [Fact]
-    public void Booleans()
+    public void Booleans_are_parsed()
     {
         Assert.True(Value<ConfigValue.Boolean>("true").Value);
         Assert.False(Value<ConfigValue.Boolean>("false").Value);
     }
 
     [Fact]
-    public void Dates_and_times_keep_what_they_say()
+    public void Dates_and_times_are_parsed()
     {
         Assert.Equal(
             new DateTimeOffset(1979, 5, 27, 7, 32, 0, TimeSpan.Zero), Value<ConfigValue.OffsetDateTime>("1979-05-27T07:32:00Z").Value);
@@ -65,7 +65,7 @@ public sealed class TomlReaderTests
     [InlineData("\"\"\"he said \"\"yes\"\"\"\"\"", "he said \"\"yes\"\"")]
     [InlineData("'''\nno \\escape ''here'' '''", "no \\escape ''here'' ")]
     [InlineData("'''''two quotes'''''", "''two quotes''")]
-    public void Strings(string toml, string expected) => Assert.Equal(expected, Value<ConfigValue.Text>(toml).Value);
+    public void Strings_are_parsed(string toml, string expected) => Assert.Equal(expected, Value<ConfigValue.Text>(toml).Value);
 
     [Fact]
     public void Arrays_hold_mixed_values_over_several_lines_with_comments_and_a_trailing_comma()
@@ -114,7 +114,7 @@ public sealed class TomlReaderTests
     }
 
     [Fact]
-    public void What_TOML_1_1_added_is_read()
+    public void The_additions_of_TOML_1_1_are_parsed()
     {
         Assert.Equal(new TimeOnly(7, 32), Value<ConfigValue.LocalTime>("07:32").Value);
         Assert.Equal("\u001BA", Value<ConfigValue.Text>("\"\\e\\x41\"").Value);
@@ -128,7 +128,7 @@ public sealed class TomlReaderTests
     [InlineData("[t]\r\nname = 'é'\r\n")]
     [InlineData("[t]\r\nname = 'é'\n")]
     [InlineData("# old Macs\r[t]\rname = 'é'\r")]
-    public void A_text_is_read_however_an_editor_saved_it(string toml)
+    public void Common_encodings_and_line_endings_are_accepted(string toml)
     {
         Encoding[] encodings =
         [
@@ -165,7 +165,7 @@ public sealed class TomlReaderTests
         AssertRefused(toml, line, column, message);
 
     [Fact]
-    public void A_compressed_file_is_named()
+    public void A_compressed_file_is_reported_as_compressed()
     {
         var error = Assert.Throws<PgClusterException>(() => TomlReader.ParseUtf8([0x1F, 0x8B, 8, 0], "x.toml"));
 
@@ -174,7 +174,7 @@ public sealed class TomlReaderTests
     }
 
     [Fact]
-    public void An_error_does_not_repeat_what_may_be_secret()
+    public void An_error_does_not_echo_values()
     {
         foreach (var toml in (string[])
         [
@@ -187,7 +187,7 @@ public sealed class TomlReaderTests
     }
 
     [Fact]
-    public void Every_value_and_key_says_where_it_stands()
+    public void Every_value_and_key_has_its_source_position()
     {
         var root = Parse(
             "top = 1\n\n  [ table . sub ]\n  key  =  'v'\n[[list]]\n  a.b = [ 1, { c = 2 } ]\nmulti = \"\"\"\nx\n\"\"\"\nafter = 7");
@@ -261,7 +261,7 @@ public sealed class TomlReaderTests
     [InlineData("[[a]\n", 1, 4, "found ']'; expected ]]")]
     [InlineData("\u00a0a = 1", 1, 1, "found a no-break space (U+00A0); expected a key")]
     [InlineData("a = \"\"\"\"\"\"\"\"\"", 1, 13, "expected the end of the line")]
-    public void A_malformed_text_is_refused_where_it_goes_wrong(string toml, int line, int column, string message) =>
+    public void Malformed_text_is_refused_with_its_position(string toml, int line, int column, string message) =>
         AssertRefused(toml, line, column, message);
 
     [Theory]
@@ -280,11 +280,11 @@ public sealed class TomlReaderTests
     [InlineData("a = [{ b = 1 }]\n[[a]]", 2, 3, "is defined twice")]
     [InlineData("[[a.b]]\n[a]\nb.c = 1", 3, 1, "is defined twice")]
     [InlineData("[t]\nx = 1\ny = 2\n[t.x]\nz = 1", 4, 4, "\"x\" is defined twice, first in line 2")]
-    public void What_is_defined_is_not_defined_again(string toml, int line, int column, string message) =>
+    public void A_duplicate_definition_is_refused(string toml, int line, int column, string message) =>
         AssertRefused(toml, line, column, message);
 
     [Fact]
-    public void Bytes_that_are_not_utf_8_are_refused_where_they_stand()
+    public void Invalid_UTF8_is_refused_with_its_position()
     {
         var error = Assert.Throws<PgClusterException>(() => TomlReader.ParseUtf8([.. "\uFEFFé = 1\nb = '"u8, 0xFF, .. "'"u8], "x.toml"));
 
@@ -294,7 +294,7 @@ public sealed class TomlReaderTests
     }
 
     [Fact]
-    public void Half_a_surrogate_pair_is_refused_where_it_stands() =>
+    public void An_unpaired_surrogate_is_refused_with_its_position() =>
         AssertRefused("# é\na = '🐘\ud83d'", 2, 7, "half of a surrogate pair");
 
     [Fact]
@@ -310,14 +310,14 @@ public sealed class TomlReaderTests
     }
 
     [Fact]
-    public void Any_text_the_writer_quotes_reads_back_as_it_was() =>
+    public void Any_quoted_string_round_trips() =>
         Prop.ForAll<string>(text => text is null
                 || text.EnumerateRunes().Any(rune => rune == Rune.ReplacementChar)
                 || Value<ConfigValue.Text>(TomlText.Quote(text)).Value == text)
             .Verify();
 
     [Fact]
-    public void No_text_makes_the_reader_fail_in_another_way_than_its_own() =>
+    public void Arbitrary_text_fails_only_with_a_configuration_error() =>
         Prop.ForAll(
                 Gen.Elements(
                     "a", "b", ".", "=", " ", "\n", "\r\n", "\"", "'", "[", "]", "{", "}", ",", "#", "1", "0x", "-", "1979-05-27", "T",

@@ -12,7 +12,7 @@ public sealed class ElectionBallotTests
     private readonly IClusterStore _store = StoreSubstitute.Create();
 
     [Fact]
-    public async Task A_node_whose_agent_says_that_it_cannot_lead_votes_and_another_wins()
+    public async Task A_node_that_cannot_become_the_leader_still_votes_and_another_wins()
     {
         var cancel = TestContext.Current.CancellationToken;
         _store.ListAsync(Arg.Any<string>(), Arg.Any<CancellationToken>()).Returns(new StoreRange([], 1));
@@ -45,7 +45,7 @@ public sealed class ElectionBallotTests
     [Theory]
     [InlineData(null, "pg03")]
     [InlineData(true, null)]
-    public async Task One_voter_that_has_seen_etcd_go_back_makes_every_vote_necessary(bool? hasSeenIt, string? winner)
+    public async Task Every_vote_is_required_once_a_node_reports_outdated_etcd_records(bool? hasSeenIt, string? winner)
     {
         var ballot = await BallotAsync("pg01", timeline: 1, "pg02, pg03");
 

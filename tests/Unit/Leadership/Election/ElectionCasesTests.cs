@@ -14,10 +14,9 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Election;
 
-/// <summary>Who is elected, and when, case by case.</summary>
 public sealed class ElectionCasesTests
 {
-    // A node is name=WAL position, or name=none for a stopped server. A star gives it more weight; an exclamation mark makes it silent.
+    // A node is name=WAL position, or name=none for a stopped server. Suffixes: * for a higher weight, ! for unreachable.
     // Every commit waited for one of all nodes.
     [Theory]
     [InlineData("g1=1 g2=0", "g1")]
@@ -32,10 +31,10 @@ public sealed class ElectionCasesTests
     [InlineData("g1=1* g2=2", "g2")]
     [InlineData("g1=1* g2=0", "g1")]
     [InlineData("g1=1*! g2=0 g3=none", "-")]
-    public void Among_nodes_of_which_one_has_acknowledged_every_commit(string nodes, string winner) =>
+    public void A_synchronous_cluster_elects_only_a_node_known_to_have_every_commit(string nodes, string winner) =>
         Assert.Equal(winner, Decide(nodes, "*").Winner ?? "-");
 
-    // Nobody waited for anybody: the one with the least to catch up wins, whoever is silent, as long as it is within the limit.
+    // The reachable node with the least lag wins, as long as it is within the lag limit.
     [Theory]
     [InlineData("g1=1! g2=0", "g2")]
     [InlineData("g1=1 g2=1! g3=0", "g1")]
@@ -47,11 +46,11 @@ public sealed class ElectionCasesTests
     [InlineData("g1=3 g2=4", "g2")]
     [InlineData("g1=none g2=4", "g2")]
     [InlineData("g1=0 g2=0", "g1")]
-    public void Among_nodes_that_nobody_waited_for(string nodes, string winner) =>
+    public void An_asynchronous_cluster_elects_the_most_advanced_reachable_node(string nodes, string winner) =>
         Assert.Equal(winner, Decide(nodes, "").Winner ?? "-");
 
     [Fact]
-    public void Nobody_takes_over_and_the_last_leader_stays_on_record()
+    public void An_election_without_a_winner_gives_a_reason_for_every_candidate()
     {
         var verdict = Decide("g1=1! g2=0 g3=0", "*");
 
@@ -61,24 +60,24 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void A_node_that_comes_back_does_not_take_the_lead_back() =>
+    public void A_returning_node_follows_the_current_leader() =>
         Assert.Equal(NodeAction.Follow, NodeRule.Decide(
             Standby() with { Leader = new LeaderRecord("g2", 2, "t"), LastLeader = Last, LeaderIsPrimary = true, LeaderStreams = true }));
 
     [Fact]
-    public void As_long_as_the_lease_lives_nobody_is_elected() =>
+    public void No_election_starts_while_the_leader_lease_exists() =>
         Assert.Equal(
             NodeAction.None,
             NodeRule.Decide(Standby() with { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, LeaderIsPrimary = false }));
 
     [Fact]
-    public void Whoever_led_before_may_be_elected_again() =>
+    public void A_former_leader_may_be_elected_again() =>
         Assert.Equal("g1", Decide("g1=5 g2=4", "", new LastLeader("g1", 1, "t")).Winner);
 
     [Theory]
     [InlineData(10, false)]
     [InlineData(10.1, true)]
-    public void A_leader_that_is_not_well_is_replaced_after_ten_seconds_and_not_before(double ledFor, bool makesWay)
+    public void An_unhealthy_leader_steps_down_only_after_ten_seconds(double ledFor, bool makesWay)
     {
         Assert.Equal(makesWay, StepDownRule.IsUnreachable(healthy: false, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
         Assert.False(StepDownRule.IsUnreachable(healthy: null, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
@@ -86,7 +85,7 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void Without_automatic_failover_the_primary_stays_fixed_and_while_it_is_not_healthy_it_is_an_error_to_ask_for_it()
+    public void In_manual_mode_no_election_starts_and_a_read_from_an_unhealthy_primary_fails()
     {
         Assert.Equal(NodeAction.None, NodeRule.Decide(Standby() with { LastLeader = Last, Mode = FailoverMode.Manual }));
 
@@ -99,7 +98,7 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public async Task A_node_that_never_answers_is_a_row_and_the_other_one_is_the_primary()
+    public async Task An_unreachable_node_is_listed_beside_the_primary()
     {
         var address = HostPort.TryParse("10.0.0.1:1")!;
         var config = new ClusterConfig
@@ -136,13 +135,13 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void A_cluster_of_one_node_leads_at_once_and_once_it_has_left_nobody_does()
+    public void A_single_node_becomes_the_leader_immediately_and_has_no_successor_when_stopped()
     {
         var running = new NodeSituation(
             "p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { MayInitialize = true };
         Assert.Equal(NodeAction.Lead, NodeRule.Decide(running));
 
-        // A person stopped it: it gives the leadership back, stays down, and who led is still known.
+        // An operator stopped the server. The agent releases the leadership and leaves it down. The last leader stays recorded.
         var stopped = running with
         {
             Server = running.Server with { State = NodeState.Stopped },
@@ -157,7 +156,7 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void Once_the_lease_has_ended_an_election_waits_for_nothing_else() =>
+    public void An_election_starts_as_soon_as_the_lease_expires() =>
         Assert.Equal(NodeAction.Elect, NodeRule.Decide(Standby() with { LastLeader = Last, ElectionIsOverdue = false }));
 
     // One good probe by a majority of the observers is enough: the election itself proves that the node answers and has every commit.
@@ -168,7 +167,7 @@ public sealed class ElectionCasesTests
     [InlineData("good bad", false, "g1")]
     [InlineData("bad good", false, "p")]
     [InlineData("bad good", true, "-")]
-    public void A_primary_that_is_not_well_is_replaced_and_one_good_look_lets_it_lead_again(string looks, bool silent, string winner)
+    public void An_unhealthy_primary_is_eligible_again_after_one_successful_probe(string looks, bool silent, string winner)
     {
         var clinic = new Clinic();
         foreach (var look in looks.Split(' ', StringSplitOptions.RemoveEmptyEntries))
@@ -185,7 +184,7 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void A_primary_that_crashed_is_recovered_or_handed_over_at_the_first_look() =>
+    public void Recovery_of_a_crashed_primary_starts_at_the_first_probe() =>
         Assert.Equal(
             NodeAction.Recover,
             NodeRule.Decide(new NodeSituation("p", new PostgresStatus { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 1 })
@@ -209,9 +208,9 @@ public sealed class ElectionCasesTests
         Assert.Equal(NodeAction.Fence, NodeRule.Decide(primary with { Leader = new LeaderRecord("g1", 2, "t2"), HoldsLease = false }));
     }
 
-    // no_failover says which node may become the primary. One that is marked while it leads continues until a failover.
+    // no_failover only prevents promotion. A leader that is marked continues until a failover.
     [Fact]
-    public void A_no_failover_node_does_not_become_the_primary()
+    public void A_node_marked_no_failover_is_not_elected()
     {
         var nodes = new[] { Node("g1=5") with { Barred = "is marked no_failover" }, Node("g2=4") };
 

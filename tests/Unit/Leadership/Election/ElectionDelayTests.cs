@@ -13,7 +13,7 @@ public sealed class ElectionDelayTests
     [InlineData("pg03", "pg02:Quorum,pg03:Quorum", 0)]
     [InlineData("pg03", "pg02:Async,pg03:Async", 0)]
     [InlineData("pg03", "", 0)]
-    public void Whoever_commits_waited_for_by_name_goes_first(string self, string standbys, int waitMs) => Assert.Equal(
+    public void The_synchronous_standby_starts_its_election_first(string self, string standbys, int waitMs) => Assert.Equal(
         TimeSpan.FromMilliseconds(waitMs),
         ElectionDelay.WaitOf(self, new PostgresStatus
         {
@@ -27,5 +27,6 @@ public sealed class ElectionDelayTests
         }));
 
     [Fact]
-    public void A_node_that_has_not_seen_the_leader_waits_for_nobody() => Assert.Equal(TimeSpan.Zero, ElectionDelay.WaitOf("pg03", null));
+    public void A_node_that_has_not_seen_the_leader_does_not_delay_its_election() =>
+        Assert.Equal(TimeSpan.Zero, ElectionDelay.WaitOf("pg03", null));
 }

@@ -52,7 +52,7 @@ public sealed class ReadinessRuleTests
 
     [Theory]
     [MemberData(nameof(Lacks))]
-    internal void A_node_lacks(string what, ClusterView view, string node, string expected)
+    internal void The_unmet_conditions_of_a_node_are_listed(string what, ClusterView view, string node, string expected)
     {
         var look = new ReadinessSnapshot(view, Healthy("pg01", "pg02", "pg03"));
 
@@ -61,7 +61,7 @@ public sealed class ReadinessRuleTests
     }
 
     [Fact]
-    public void A_node_that_is_ready_is_in_service_and_well_by_the_observers_word()
+    public void A_ready_node_must_be_in_service_and_healthy_by_consensus()
     {
         var view = Sound.With("pg02", n => n with { Suspended = "suspended by it@here: a new disk" });
         var look = new ReadinessSnapshot(view, Healthy("pg01", "pg03"));
@@ -77,7 +77,7 @@ public sealed class ReadinessRuleTests
     }
 
     [Fact]
-    public void What_follows_from_something_else_is_not_said()
+    public void Only_the_root_cause_is_reported()
     {
         Assert.Single(
             ReadinessRule.Judge(new ReadinessSnapshot(Sound.Silent("pg02"), Healthy("pg01", "pg03")), "pg02", NodeCondition.Ready).Missing);
@@ -86,14 +86,14 @@ public sealed class ReadinessRuleTests
     }
 
     [Fact]
-    public void Where_Pacemaker_decides_whoever_runs_as_the_only_primary_leads()
+    public void Under_Pacemaker_readiness_does_not_require_a_leader_key()
     {
         var look = new ReadinessSnapshot(SamplePacemaker.Sound(), Healthy("pg01", "pg02", "pg03"));
 
         Assert.All(look.View.Nodes, n => Assert.True(ReadinessRule.Judge(look, n.Name, NodeCondition.Ready).IsReady));
     }
 
-    // What the resource agents say of pg02 and pg03 while a planned failover to pg01 settles.
+    // The resource agent's status for pg02 and pg03 just after a planned failover to pg01.
     [Theory]
     [InlineData(
         true, "HS:alone", "HS:alone", "Pacemaker does not report it as streaming yet (HS:alone)",
@@ -105,7 +105,7 @@ public sealed class ReadinessRuleTests
     [InlineData(true, "HS:sync", "HS:potential", "", "")]
     [InlineData(true, "HS:async", "HS:sync", "", "")]
     [InlineData(false, "HS:async", "HS:async", "", "")]
-    public void Where_Pacemaker_decides_it_has_to_know_of_its_standbys_too(
+    public void A_standby_is_ready_only_when_Pacemaker_also_reports_it_as_streaming(
         bool isSynchronous, string pg02, string pg03, string first, string second)
     {
         var view = SamplePacemaker.Sound().Seen(p => p with
@@ -126,7 +126,7 @@ public sealed class ReadinessRuleTests
     }
 
     [Fact]
-    public void It_says_so_in_words()
+    public void The_text_lists_the_unmet_conditions()
     {
         Assert.Equal("pg02 is ready", new NodeReadiness("pg02", []).ToString());
         Assert.Equal("pg02: this, and that", new NodeReadiness("pg02", ["this", "that"]).ToString());

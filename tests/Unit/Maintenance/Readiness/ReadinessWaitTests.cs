@@ -23,7 +23,7 @@ public sealed class ReadinessWaitTests
     }
 
     [Fact]
-    public async Task All_have_to_be_ready_in_one_and_the_same_look()
+    public async Task All_nodes_must_be_ready_in_the_same_check()
     {
         var views = new Queue<ClusterView>([SampleView.Sound().Silent("pg02"), SampleView.Sound().Silent("pg03"), SampleView.Sound()]);
         _look = _ => Task.FromResult(Look(views.Dequeue()));
@@ -38,7 +38,7 @@ public sealed class ReadinessWaitTests
     }
 
     [Fact]
-    public async Task A_node_that_is_not_asked_for_may_lack_what_it_will()
+    public async Task Nodes_that_were_not_requested_are_ignored()
     {
         _look = _ => Task.FromResult(Look(SampleView.Sound().Silent("pg03")));
 
@@ -46,7 +46,7 @@ public sealed class ReadinessWaitTests
     }
 
     [Fact]
-    public async Task When_the_time_is_over_each_node_is_named_with_what_it_lacks()
+    public async Task The_timeout_error_lists_the_unmet_conditions_of_each_node()
     {
         _look = _ => Task.FromResult(Look(SampleView.Sound().Silent("pg02").Down("pg03")));
 
@@ -64,7 +64,7 @@ public sealed class ReadinessWaitTests
     }
 
     [Fact]
-    public async Task A_look_that_does_not_end_is_cut_off_with_the_time()
+    public async Task A_hanging_check_is_canceled_at_the_timeout()
     {
         _look = async token =>
         {
@@ -80,7 +80,7 @@ public sealed class ReadinessWaitTests
     }
 
     [Fact]
-    public async Task A_store_that_goes_away_may_come_back()
+    public async Task The_wait_continues_after_an_etcd_failure()
     {
         var looks = 0;
         _look = _ => looks++ == 0
@@ -95,7 +95,7 @@ public sealed class ReadinessWaitTests
     }
 
     [Fact]
-    public async Task A_name_that_no_node_has_is_an_error_at_once()
+    public async Task An_unknown_node_fails_immediately()
     {
         var error = await Assert.ThrowsAsync<PgClusterException>(() => RunAsync(["pg01", "pg09"]));
 
@@ -107,12 +107,12 @@ public sealed class ReadinessWaitTests
     [InlineData(0)]
     [InlineData(-1)]
     [InlineData(8 * TimeSpan.TicksPerDay)]
-    public async Task A_wait_has_a_sensible_length(long ticks) =>
+    public async Task A_timeout_out_of_range_is_refused(long ticks) =>
         Assert.Equal(
             Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => RunAsync(null, TimeSpan.FromTicks(ticks)))).Reason);
 
     [Fact]
-    public async Task Whoever_asks_may_stop()
+    public async Task The_wait_can_be_canceled()
     {
         _look = _ => Task.FromResult(Look(SampleView.Sound().Silent("pg02")));
         using var stop = new CancellationTokenSource();

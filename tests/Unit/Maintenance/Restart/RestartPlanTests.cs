@@ -10,7 +10,7 @@ public sealed class RestartPlanTests
     private static readonly FailoverConfig Options = new();
 
     [Fact]
-    public void All_nodes_one_after_the_other_and_the_primary_under_a_pause()
+    public void Nodes_restart_in_sequence_and_poolers_are_paused_for_the_primary()
     {
         var plan = Assess(SampleView.Sound(), new RestartRequest());
 
@@ -28,9 +28,9 @@ public sealed class RestartPlanTests
     }
 
     [Fact]
-    public void Standbys_alone_need_no_pause()
+    public void Restarting_only_standbys_needs_no_pause()
     {
-        // A pooler that is paused is nothing to them.
+        // A paused pooler does not prevent the restart of a standby.
         var view = SampleView.Sound();
         view = view with { Poolers = [.. view.Poolers.Select(p => p with { Pooler = p.Pooler with { State = PoolerState.Paused } })] };
 
@@ -41,7 +41,7 @@ public sealed class RestartPlanTests
     }
 
     [Fact]
-    public void A_primary_that_has_to_be_first_is_first()
+    public void The_primary_restarts_first_when_a_hot_standby_limit_is_lowered()
     {
         var view = SampleView.Sound();
         foreach (var name in (string[])["pg01", "pg02", "pg03"])
@@ -68,7 +68,7 @@ public sealed class RestartPlanTests
     [InlineData(null, "pg03")]
     [InlineData("pg02", null)]
     [InlineData("pg03", "pg03")]
-    public void Only_those_that_wait_for_a_restart_when_that_is_asked_for(string? asked, string? restarted)
+    public void PendingOnly_restarts_only_nodes_with_pending_settings(string? asked, string? restarted)
     {
         var view = SampleView.Sound().With("pg03", n => n with { PendingSettings = ["shared_buffers: 16384 -> 32768"] });
 
@@ -79,7 +79,7 @@ public sealed class RestartPlanTests
     }
 
     [Fact]
-    public void A_node_that_cannot_say_whether_it_waits_is_warned_about()
+    public void Unknown_pending_settings_are_a_warning()
     {
         var plan = Assess(SampleView.Sound().Down("pg03"), new RestartRequest { PendingOnly = true });
 
@@ -118,7 +118,7 @@ public sealed class RestartPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    internal void A_check_that_says_no_names_what_it_saw(
+    internal void A_failed_check_refuses_the_plan_with_its_reason_and_evidence(
         string what, Func<ClusterView, ClusterView> change, string[]? nodes, Reason reason, string evidence)
     {
         var plan = Assess(change(SampleView.Sound()), new RestartRequest { Nodes = nodes });
@@ -135,7 +135,7 @@ public sealed class RestartPlanTests
     [InlineData("ANY 1 (pg02, pg03)", 0)]
     [InlineData("ANY 2 (pg02, pg03)", 2)]
     [InlineData("", 0)]
-    public void Commits_that_would_wait_are_warned_about(string policy, int warnings)
+    public void A_restart_that_would_block_commits_is_a_warning(string policy, int warnings)
     {
         var plan = Assess(SampleView.Sound().Server("pg01", s => s with { SynchronousStandbyNames = policy }), new RestartRequest());
 

@@ -45,7 +45,8 @@ public sealed class RestartRuleTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    internal void No_standby_ever_has_less_than_its_primary(string what, RestartNode[] nodes, string[] chosen, string[]? order)
+    internal void The_restart_order_never_leaves_a_standby_with_lower_limits_than_its_primary(
+        string what, RestartNode[] nodes, string[] chosen, string[]? order)
     {
         var sequence = RestartRule.Decide(nodes, chosen);
 
@@ -55,7 +56,7 @@ public sealed class RestartRuleTests
     }
 
     [Fact]
-    public void Each_place_has_its_reason()
+    public void Each_position_in_the_restart_order_has_a_reason()
     {
         var up = RestartRule.Decide([Primary("200"), Standby("pg02", "200", sync: true)], ["pg01", "pg02"]).Nodes;
         Assert.Equal("a synchronous standby, restarted after the asynchronous ones; max_connections: 100 -> 200", up[0].Why);
@@ -71,7 +72,7 @@ public sealed class RestartRuleTests
     }
 
     [Fact]
-    public void What_is_in_the_way_is_named()
+    public void A_restart_that_would_stop_replay_on_a_standby_is_reported()
     {
         var obstacle = RestartRule.Decide([Primary("200"), Standby("pg02")], ["pg01"]).Obstacle;
 

@@ -10,7 +10,7 @@ public sealed class StandbyLimitsTests
     [InlineData(150, 200, "max_connections = 150, but the primary has 200")]
     [InlineData(null, 200, "")]
     [InlineData(100, null, "")]
-    public void A_standby_needs_what_its_primary_has(int? standby, int? primary, string shortage) =>
+    public void A_standby_limit_below_that_of_the_primary_is_reported(int? standby, int? primary, string shortage) =>
         Assert.Equal(shortage, string.Join("; ", StandbyLimits.Compare(Limits(standby), Limits(primary))));
 
     private static Dictionary<string, long> Limits(int? connections) =>

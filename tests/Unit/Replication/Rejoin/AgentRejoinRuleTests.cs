@@ -3,23 +3,23 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Unit.Rejoin;
 
-/// <summary>What an agent may discard without an operator. The leader left timeline 1 at 100, and is at 500 on timeline 2.</summary>
+/// <summary>The WAL that an agent may discard automatically. The leader left timeline 1 at 100, and is at 500 on timeline 2.</summary>
 public sealed class AgentRejoinRuleTests
 {
     private static readonly RejoinUpstream Leader = new("pg02", "1", new TimelineHistory(2, [new(1, new Lsn(100))]), new Lsn(500));
 
     [Theory]
-    // The failover gave up the rest of timeline 1.
+    // The failover abandoned the rest of timeline 1.
     [InlineData(1, 0, 200, 1, RejoinMethod.Rewind)]
     [InlineData(2, 100, 500, 1, RejoinMethod.Follow)]
     // The leader has lost WAL of its own timeline.
     [InlineData(2, 100, 600, int.MaxValue, RejoinMethod.Impossible)]
-    // A timeline that the leader does not know: given up only if etcd, or this agent, says so.
+    // A timeline unknown to the leader is discarded only if etcd or this agent has recorded it as replaced.
     [InlineData(3, 90, 600, 1, RejoinMethod.Impossible)]
     [InlineData(3, 90, 600, 3, RejoinMethod.Rewind)]
     [InlineData(2, 90, 600, 1, RejoinMethod.Impossible)]
     [InlineData(2, 90, 600, 2, RejoinMethod.Clone)]
-    internal void Only_wal_that_a_promotion_gave_up_is_discarded(
+    internal void Only_WAL_abandoned_by_a_promotion_is_discarded(
         int timeline, ulong forkedAt, ulong walEnd, int replaced, RejoinMethod expected)
     {
         var situation = Situation(new TimelineHistory(timeline, timeline == 1 ? [] : [new(1, new Lsn(forkedAt))]), walEnd);

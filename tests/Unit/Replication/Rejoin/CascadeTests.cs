@@ -28,7 +28,7 @@ public sealed class CascadeTests
         Config, "a", [.. _servers.Select(server => new NodeReport(server.Key, server.Value, "", DateTimeOffset.UnixEpoch))]);
 
     [Fact]
-    public void A_chain_reaches_the_primary_only_on_its_timeline_and_without_a_ring()
+    public void A_chain_reaches_the_primary_only_on_its_timeline_and_without_a_cycle()
     {
         Assert.True(Rule.ReachesPrimary("d"));
         _servers["b"] = StandbyOf("a") with { Timeline = 1 };
@@ -38,7 +38,7 @@ public sealed class CascadeTests
     }
 
     [Fact]
-    public void A_lost_upstream_is_left_after_a_while_and_used_again_after_a_while()
+    public void Leaving_a_lost_upstream_and_returning_to_it_are_both_delayed()
     {
         Assert.Equal(["b", "b"], ChooseTwice());
         _servers.Remove("b");

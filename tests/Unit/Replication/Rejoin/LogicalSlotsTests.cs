@@ -37,7 +37,7 @@ public sealed class LogicalSlotsTests
     }
 
     [Fact]
-    public void What_is_set_or_waits_for_a_restart_is_not_set_again()
+    public void Settings_that_are_already_set_or_pending_are_not_set_again()
     {
         var standby = Server with
         {
@@ -61,7 +61,7 @@ public sealed class LogicalSlotsTests
     [InlineData(SyncState.Quorum, true, "synchronized_standby_slots=pgcluster_pg02")]
     [InlineData(SyncState.Async, true, "")]
     [InlineData(SyncState.Sync, false, "")]
-    public void Consumers_wait_for_the_standbys_that_commits_wait_for(SyncState state, bool streams, string expected)
+    public void Logical_consumers_wait_for_the_synchronous_standbys(SyncState state, bool streams, string expected)
     {
         var leader = Server with
         {
@@ -72,7 +72,7 @@ public sealed class LogicalSlotsTests
     }
 
     [Fact]
-    public void Nobody_waits_for_a_standby_that_is_gone()
+    public void Logical_consumers_do_not_wait_for_a_disconnected_standby()
     {
         var leader = Server with
         {
@@ -83,7 +83,7 @@ public sealed class LogicalSlotsTests
     }
 
     [Fact]
-    public void Slots_are_marked_but_for_those_of_a_first_copy()
+    public void Logical_slots_are_marked_for_failover_except_table_synchronization_slots()
     {
         var leader = Server with
         {
@@ -100,7 +100,7 @@ public sealed class LogicalSlotsTests
     }
 
     [Fact]
-    public void Lost_is_what_the_next_primary_has_no_complete_copy_of()
+    public void A_slot_is_lost_unless_the_next_primary_has_a_complete_copy()
     {
         var primary = Server with
         {

@@ -158,7 +158,8 @@ public sealed class RejoinRuleTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    internal void Table(string name, RejoinNode node, RejoinOptions options, RejoinMethod method, long? discarded)
+    internal void Each_situation_has_the_expected_method_and_amount_of_discarded_WAL(
+        string name, RejoinNode node, RejoinOptions options, RejoinMethod method, long? discarded)
     {
         var plan = RejoinRule.Decide(new RejoinSituation(node, Upstream), options);
         Assert.True((method, discarded) == (plan.Method, plan.DiscardedBytes), $"{name}: {plan}");
@@ -166,7 +167,7 @@ public sealed class RejoinRuleTests
     }
 
     [Fact]
-    public void A_plan_says_where_they_part_and_what_is_lost()
+    public void A_plan_has_the_fork_point_and_the_amount_of_discarded_WAL()
     {
         var plan = RejoinRule.Decide(
             new RejoinSituation(Node with { WalEnd = Lsn.Parse("0/600") }, Upstream), All with { KeepCopy = true });
@@ -177,7 +178,7 @@ public sealed class RejoinRuleTests
     }
 
     [Fact]
-    public void Histories_part_where_the_first_of_them_left()
+    public void Histories_diverge_at_the_earlier_timeline_switch()
     {
         var one = TimelineHistory.Parse(4, "# comment\n1\t0/200\tno recovery target specified\n\n2 0/500 before 2026\n");
         Assert.Equal([new TimelineSwitch(1, Lsn.Parse("0/200")), new TimelineSwitch(2, Lsn.Parse("0/500"))], one.Switches);
@@ -192,7 +193,7 @@ public sealed class RejoinRuleTests
     }
 
     [Fact]
-    public void Whatever_is_asked_a_diverged_node_never_only_follows_and_what_is_forbidden_never_happens() =>
+    public void A_diverged_node_never_just_follows_and_a_forbidden_method_is_never_chosen() =>
         Prop.ForAll(Arb.From(Situations()), Arb.From(Permissions()), (situation, options) =>
         {
             var (node, upstream) = situation;
@@ -229,7 +230,7 @@ public sealed class RejoinRuleTests
             ? new(timeline, [.. Upstream.History.Switches.Where(s => s.Timeline < timeline)])
             : TimelineHistory.Parse(timeline, text);
 
-    /// <summary>How far both have the same bytes, found byte by byte from who wrote which: what the histories are an index of.</summary>
+    /// <summary>The end of the common WAL, computed byte by byte from the timeline that wrote each position.</summary>
     private static Lsn? Kept(RejoinNode node, RejoinUpstream upstream)
     {
         var at = 0UL;
@@ -243,7 +244,7 @@ public sealed class RejoinRuleTests
 
     private static string Writer(TimelineHistory history, ulong position)
     {
-        // A timeline is told by its number and where it came from: two promoted servers may take the same number.
+        // A timeline is identified by its number and ancestry, because two promoted servers may choose the same number.
         var timeline = history.TimelineBefore(new Lsn(position + 1));
         return $"{timeline}:{string.Join(',', history.Switches.TakeWhile(s => s.Timeline != timeline))}";
     }

@@ -71,7 +71,7 @@ public sealed class RepairPlanTests
     [InlineData(RepairMethod.Auto)]
     [InlineData(RepairMethod.Follow)]
     [InlineData(RepairMethod.Rewind)]
-    public void A_node_that_streams_needs_nothing(RepairMethod method)
+    public void A_streaming_node_needs_no_repair(RepairMethod method)
     {
         var plan = RepairChecks.BeforeInspection(SampleView.Sound(), Request with { Method = method })!;
 
@@ -80,7 +80,7 @@ public sealed class RepairPlanTests
     }
 
     [Fact]
-    public void The_plan_says_what_would_be_lost()
+    public void The_plan_reports_the_WAL_that_would_be_discarded()
     {
         var plan = Assess(Ahead, Request with { KeepCopy = true });
 
@@ -102,7 +102,7 @@ public sealed class RepairPlanTests
     [InlineData(RepairMethod.Follow, true, RepairMethod.Follow, false)]
     [InlineData(RepairMethod.Rewind, true, RepairMethod.Follow, false)]
     [InlineData(RepairMethod.Clone, true, RepairMethod.Clone, true)]
-    public void The_method_is_what_was_asked_for_or_less(RepairMethod asked, bool fits, RepairMethod? method, bool discards)
+    public void The_method_is_never_more_invasive_than_requested(RepairMethod asked, bool fits, RepairMethod? method, bool discards)
     {
         var found = fits ? Ahead with { Node = Ahead.Node with { WalEnd = Lsn.Parse("0/500") } } : Ahead;
 
@@ -114,7 +114,7 @@ public sealed class RepairPlanTests
     }
 
     [Fact]
-    public void Data_of_another_cluster_is_replaced_only_by_a_clone_that_is_asked_for()
+    public void Data_of_another_cluster_is_replaced_only_by_a_requested_base_backup()
     {
         var found = Ahead with { Node = Ahead.Node with { SystemIdentifier = "2" } };
 
@@ -123,7 +123,7 @@ public sealed class RepairPlanTests
     }
 
     [Fact]
-    public void A_synchronous_standby_that_is_copied_is_warned_about()
+    public void Reinitializing_a_synchronous_standby_is_a_warning()
     {
         var plan = Plans.Of(
             SampleView.Sound(), Request with { Method = RepairMethod.Clone }, new RejoinInspection(Ahead, null), new FailoverConfig());
@@ -151,7 +151,7 @@ public sealed class RepairPlanTests
     }
 
     [Fact]
-    public void What_an_agent_found_survives_the_way_to_the_caller()
+    public void The_rejoin_situation_round_trips_through_JSON()
     {
         var read = RejoinSituation.FromJson(Ahead.ToJson())!;
 

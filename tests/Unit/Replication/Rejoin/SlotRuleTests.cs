@@ -28,7 +28,8 @@ public sealed class SlotRuleTests
     [InlineData(3999, false, false, false)]
     [InlineData(3000, true, false, true)]
     [InlineData(3000, false, true, true)]
-    public void A_leader_gives_up_a_node_that_would_fill_its_disk(ulong keptFrom, bool active, bool streams, bool isKept)
+    public void The_leader_drops_the_slot_of_an_absent_node_that_retains_too_much_WAL(
+        ulong keptFrom, bool active, bool streams, bool isKept)
     {
         var server = Primary(Slot("pgcluster_pg02", keptFrom, active)) with { Standbys = streams ? [Streaming("pg02")] : [] };
         Assert.Equal(isKept, SlotRule.Kept(Config, "pg01", server, Nobody).Contains("pg02"));
@@ -36,7 +37,7 @@ public sealed class SlotRuleTests
     }
 
     [Fact]
-    public void A_node_that_was_given_up_gets_its_slot_again_when_it_streams()
+    public void A_dropped_slot_is_recreated_when_its_node_streams_again()
     {
         var givenUp = new HashSet<string> { "pg02" };
         Assert.DoesNotContain("pg02", SlotRule.Kept(Config, "pg01", Primary(), givenUp));
@@ -44,7 +45,7 @@ public sealed class SlotRuleTests
     }
 
     [Fact]
-    public void Slots_of_others_are_none_of_ours()
+    public void Only_member_slots_are_compared()
     {
         var there = Primary(
             Slot("pgcluster_pg02", 1), Slot("pgcluster_pg03", 1), Slot("barman", 1), Slot(SlotName.Anchor, 1),

@@ -4,7 +4,7 @@ using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Roles;
 
-/// <summary>A rack that is spelt in two ways is one rack, whichever way its name comes in.</summary>
+/// <summary>Different spellings of a failure domain are one domain, regardless of the source of the name.</summary>
 public sealed class FailureDomainTests
 {
     [Theory]
@@ -17,14 +17,14 @@ public sealed class FailureDomainTests
     [InlineData("rack1", "rack 1", true)]
     [InlineData("rack1", "", true)]
     [InlineData("  ", "  ", true)]
-    public void One_place_has_one_name(string covered, string other, bool isElsewhere)
+    public void Failure_domains_are_compared_after_normalization(string covered, string other, bool isElsewhere)
     {
         var file = ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
         var nodes = new[] { file.Nodes[0] with { FailureDomain = covered }, file.Nodes[1] with { FailureDomain = other } };
         Assert.Equal(isElsewhere, NodePreference.Spreading(nodes[0].FailureDomain).IsElsewhere(nodes[1].FailureDomain));
         Assert.Equal(isElsewhere, NodePreference.InPlaceOf(nodes[0].FailureDomain).IsElsewhere(nodes[1].FailureDomain));
 
-        // As an agent of any version wrote it into etcd.
+        // The names as any agent version may have stored them in etcd.
         var records = new[] { covered, other }
             .Select((d, i) => (Name: file.Nodes[i].Name, Record: MemberRecord.FromJson(new MemberRecord { FailureDomain = d }.ToJson())!))
             .ToDictionary(r => r.Name, r => r.Record);

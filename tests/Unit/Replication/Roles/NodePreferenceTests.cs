@@ -6,7 +6,7 @@ public sealed class NodePreferenceTests
 {
     private static readonly RankingKey Plain = new("pg05", "a", 0);
 
-    // Every row: the first goes before the second whatever all later criteria say, and with the reason given.
+    // In each row the first key ranks higher for the given reason, regardless of later criteria.
     public static IEnumerable<ITheoryDataRow> InPlace => new TheoryData<string, RankingKey, RankingKey, string>
     {
         { "timeline", Plain with { Timeline = 2 }, Better with { Timeline = 1 }, "more WAL" },
@@ -29,12 +29,12 @@ public sealed class NodePreferenceTests
         { "name", Plain, Plain with { Name = "pg06" }, "by name" },
     };
 
-    /// <summary>Ahead in everything that comes after WAL.</summary>
+    /// <summary>Better in every criterion that ranks below the WAL position.</summary>
     private static RankingKey Better => new("pg01", "b", 9) { SyncState = SyncState.Sync, LagBytes = 0, Streams = true };
 
     [Theory]
     [MemberData(nameof(InPlace))]
-    internal void One_criterion_decides_before_the_next(string what, RankingKey first, RankingKey second, string why)
+    internal void An_earlier_criterion_outranks_all_later_ones(string what, RankingKey first, RankingKey second, string why)
     {
         var preference = NodePreference.InPlaceOf("a");
 
@@ -44,7 +44,7 @@ public sealed class NodePreferenceTests
     }
 
     [Fact]
-    public void In_a_set_a_domain_that_is_not_covered_goes_before_weight()
+    public void Spreading_ranks_an_uncovered_failure_domain_above_weight()
     {
         var heavy = Plain with { Weight = 9 };
         var elsewhere = Plain with { Name = "pg06", FailureDomain = "b" };

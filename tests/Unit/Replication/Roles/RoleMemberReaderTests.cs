@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Unit.Roles;
 public sealed class RoleMemberReaderTests
 {
     [Fact]
-    public void Members_as_people_write_them_down()
+    public void Members_are_parsed_from_loosely_written_JSON()
     {
         var members = RoleMemberReader.Read("""
             [
@@ -33,7 +33,7 @@ public sealed class RoleMemberReaderTests
     [InlineData("Primary", "None", "Crashed", "Voter primary offline")]
     [InlineData("Standby", "Sync", "Running", "Voter online")]
     [InlineData("Standby", "Quorum", "Running", "Voter online")]
-    // On the list, and next when one before it leaves.
+    // A listed standby that becomes synchronous when an earlier one leaves.
     [InlineData("Standby", "Potential", "Running", "Voter online")]
     [InlineData("Standby", "Async", "Running", "StandBy online")]
     // It streams from another standby.
@@ -41,9 +41,9 @@ public sealed class RoleMemberReaderTests
     [InlineData("Standby", "None", "NotStreaming", "Spare online")]
     [InlineData("Standby", "None", "Stopped", "Spare offline")]
     [InlineData("Unknown", "None", "Unreachable", "Spare offline")]
-    // Its agent is silent, and its primary still sees it.
+    // Its agent is unreachable, but it still streams from the primary.
     [InlineData("Unknown", "Sync", "Unreachable", "Voter offline")]
-    public void A_node_of_a_cluster_is_what_one_look_shows(string role, string sync, string state, string expected)
+    public void The_role_of_a_member_is_derived_from_the_node_status(string role, string sync, string state, string expected)
     {
         var snake =
             $$"""{ "cluster": "demo", "nodes": [{ "name": "pg01", "role": "{{role}}", "sync_state": "{{sync}}", "state": "{{state}}", "failure_domain": "a", "weight": 2, "no_failover": true, "suspended": null, "timeline": 3 }] }""";
@@ -71,7 +71,7 @@ public sealed class RoleMemberReaderTests
     [InlineData("""[{ "name": "pg01", "weight": 1.5 }]""", "weight of pg01 must be an integer, not '1.5'")]
     [InlineData("""[{ "name": "pg01", "online": "maybe" }]""", "is_online of pg01 must be true or false, not 'maybe'")]
     [InlineData("""[{ "name": "pg01", "state": "Fine" }]""", "state of pg01 is 'Fine'; valid values are Unknown, Running")]
-    public void What_is_no_member_is_refused_and_the_place_named(string json, string what)
+    public void An_invalid_member_is_refused_and_the_error_names_the_field(string json, string what)
     {
         var refusal = Assert.Throws<PgClusterException>(() => RoleMemberReader.Read(json));
 

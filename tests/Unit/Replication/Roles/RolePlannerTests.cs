@@ -18,10 +18,10 @@ public sealed class RolePlannerTests
     [InlineData("1V 2V 3V-off 4S-off", "", "VVVS")]
     [InlineData("1V 2V 3V 4S 5S-off 6S 7P", "7P-S 5S-P", "VVVSPSS")]
     [InlineData("1V(0) 2V(1) 3V(2) 4S(0) 5S-off(1) 6S(2) 7P(0) 8P(1) 9P(2)", "8P-S 5S-P", "VVVSPSPSP")]
-    // One voter too many becomes a non-voting standby at once, and never stops streaming in between.
+    // A surplus Voter becomes a StandBy in one step, and never stops streaming.
     [InlineData("1V 2V 3V 4V", "4V-S", "VVVS")]
     [InlineData("1V 2V 3V 4V 5P", "4V-S 5P-S", "VVVSS")]
-    public void Where_a_cluster_ends(string state, string changes, string roles)
+    public void Balancing_produces_the_expected_changes_and_roles(string state, string changes, string roles)
     {
         var plan = RolePlanner.Balance(Roster.Parse(state), Request);
 
@@ -31,7 +31,7 @@ public sealed class RolePlannerTests
     }
 
     [Theory]
-    // The place is taken first, then left.
+    // The replacement gets the role before the node loses it.
     [InlineData("1V 2V 3V 4S", "3", "4S-V 3V-P")]
     [InlineData("1V(0) 2V(1) 3V(2) 4S(0) 5S(1) 6S(2)", "3", "6S-V 3V-P")]
     [InlineData("1V 2V 3V 4S 5S 6S 7P", "5", "7P-S 5S-P")]
@@ -39,14 +39,14 @@ public sealed class RolePlannerTests
     [InlineData("1V 2P", "1", "2P-V >2 1V-P")]
     [InlineData("1V 2V 3V 4S", "1", "4S-V >2 1V-P")]
     [InlineData("1V(a) 2V(a) 3V(b) 4S(b,9)", "1", "4S-V >3 1V-P")]
-    // Nobody is left to take the place.
+    // No node can replace it.
     [InlineData("1V 2V 3V", "1", ">2")]
     [InlineData("1V", "1", "")]
     [InlineData("1V 2V 3V", "3", "")]
-    // A non-voting standby may leave at any time, and a spare has nothing to give.
+    // A StandBy may leave at any time, and a Spare has no role to transfer.
     [InlineData("1V 2V 3V 4S 5P-off", "4", "4S-P")]
     [InlineData("1V 2V 3V 4P", "4", "")]
-    public void A_handover(string state, string node, string changes)
+    public void A_drain_produces_the_expected_role_changes(string state, string node, string changes)
     {
         var plan = RolePlanner.Handover(Roster.Parse(state), Request, node);
 
@@ -54,14 +54,14 @@ public sealed class RolePlannerTests
         Assert.Equal(node, plan.HandsOver);
         Assert.Single(plan.Members, m => m.IsPrimary);
 
-        // Either it can be stopped, or it is said why not.
+        // The node becomes a Spare, or a warning gives the reason.
         Assert.Equal(
             plan.Members.Single(m => m.Node == node).After != MemberRole.Spare,
             plan.Warnings.Any(w => w.StartsWith($"{node} stays", StringComparison.Ordinal)));
     }
 
     [Fact]
-    public void Relaxed_a_voter_leaves_although_nobody_takes_its_place_and_the_plan_says_so_loudly()
+    public void Relaxed_mode_drains_a_Voter_without_a_replacement_and_warns()
     {
         var plan = RolePlanner.Handover(Roster.Parse("1V 2V 3V"), Request with { Mode = RoleMode.Relaxed }, "1");
 
@@ -71,7 +71,7 @@ public sealed class RolePlannerTests
     }
 
     [Fact]
-    public void What_is_dropped_and_what_is_missed_is_a_warning()
+    public void Missing_offline_and_dropped_Voters_are_warnings()
     {
         var members = Roster.Parse("1V 2V 3V-off");
 
@@ -127,15 +127,15 @@ public sealed class RolePlannerTests
         "1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "2",
         "the cluster has 4 synchronous candidates but needs only 3; 3 of them are in failure domain 0; "
             + "the cluster has only 2 of 3 requested StandBy nodes")]
-    public void Every_member_has_its_reason(string state, string node, string why) =>
+    public void The_plan_explains_the_role_of_each_member(string state, string node, string why) =>
         Assert.Equal(why, RolePlanner.Balance(Roster.Parse(state), Request).Members.Single(m => m.Node == node).Why);
 
     [Fact]
-    public void A_change_names_who_else_would_do() =>
+    public void A_change_lists_the_alternative_candidates() =>
         Assert.Equal(["6", "4"], RolePlanner.Balance(Roster.Parse("1V 2V 3V-off 4S(0,15) 5S(0,5) 6S(0,10)"), Request).Changes[0].Otherwise);
 
     [Fact]
-    public void A_plan_has_no_more_changes_than_it_may()
+    public void A_plan_is_limited_to_MaxSteps_changes()
     {
         var plan = RolePlanner.Balance(Roster.Parse("1V 2P 3P 4P"), Request with { MaxSteps = 2 });
 
@@ -149,7 +149,7 @@ public sealed class RolePlannerTests
     [InlineData("2V 3V", Reason.NoPrimary, "no member is the primary")]
     [InlineData("1V-off 2V 3V", Reason.NoPrimary, "the primary 1 is offline")]
     [InlineData("1V 1V 2V", Reason.InvalidArgument, "1 is listed twice")]
-    public void Members_that_make_no_cluster_are_refused(string state, Reason reason, string what)
+    public void Duplicate_members_and_a_missing_or_offline_primary_are_refused(string state, Reason reason, string what)
     {
         var refusal = Assert.Throws<PgClusterException>(() => RolePlanner.Balance(Roster.Parse(state), Request));
 
@@ -158,7 +158,7 @@ public sealed class RolePlannerTests
     }
 
     [Fact]
-    public void What_cannot_be_asked_for_is_refused()
+    public void An_invalid_request_is_refused()
     {
         var members = Roster.Parse("1V 2V 3V");
 
@@ -176,7 +176,7 @@ public sealed class RolePlannerTests
     }
 
     [Fact]
-    public void The_primary_is_a_voter_whatever_role_it_is_said_to_have() =>
+    public void The_primary_is_a_Voter_regardless_of_its_declared_role() =>
         Assert.Equal(MemberRole.Voter, RolePlanner.Balance([new RoleMember { Name = "1", IsPrimary = true }], Request).Members[0].Before);
 
     private static string Shown(RolePlan plan) => string.Join(' ', plan.Changes.Select(c => c.Kind == RoleChangeKind.MovePrimary

@@ -5,7 +5,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Roles;
 
-/// <summary>What holds of every plan, whatever the cluster looks like and whatever is asked for.</summary>
+/// <summary>Invariants of role plans for arbitrary clusters and requests.</summary>
 public sealed class RoleProperties
 {
     private static readonly Gen<RoleMember> Members =
@@ -39,7 +39,7 @@ public sealed class RoleProperties
             new RoleRequest { Voters = voters, StandBys = standBys, Mode = mode, MaxSteps = 5 * 12 })).ToArbitrary();
 
     [Fact]
-    public void It_ends_and_then_there_is_nothing_to_do() => Check((members, request) =>
+    public void Balancing_completes_and_is_idempotent() => Check((members, request) =>
     {
         var plan = RolePlanner.Balance(members, request);
         Assert.True(plan.IsComplete);
@@ -70,12 +70,12 @@ public sealed class RoleProperties
             m => m is { IsOnline: true, NoFailover: false, Suspended: null } && voters.All(v => v.FailureDomain != m.FailureDomain))
             .ToArray();
 
-        // Then each voter covers one of its own, and none could be spared for it.
+        // A domain may stay uncovered only if every Voter is the only one in its domain.
         Assert.True(uncovered.Length == 0 || voters.GroupBy(Domain).All(g => g.Count() == 1));
     });
 
     [Fact]
-    public void Nobody_leaves_before_the_place_is_taken() => Check((members, request) =>
+    public void A_usable_Voter_is_demoted_only_when_it_is_surplus() => Check((members, request) =>
     {
         var now = members;
         foreach (var change in RolePlanner.Balance(members, request).Changes)
@@ -88,7 +88,7 @@ public sealed class RoleProperties
             {
                 if (Votes(before))
                 {
-                    // One too many, and never the last of its domain while another has two.
+                    // Only a surplus Voter is demoted, and never the last of its domain while another domain has two.
                     Assert.True(voters.Length > request.Voters);
                     Assert.True(voters.Count(v => Domain(v) == Domain(before)) > 1 || voters.GroupBy(Domain).All(g => g.Count() == 1));
                 }
@@ -110,7 +110,7 @@ public sealed class RoleProperties
     });
 
     [Fact]
-    public void There_are_as_many_as_asked_for_or_as_there_can_be() => Check((members, request) =>
+    public void Role_counts_reach_the_requested_number_where_possible() => Check((members, request) =>
     {
         var plan = RolePlanner.Balance(members, request);
         var after = After(members, plan);
@@ -141,7 +141,7 @@ public sealed class RoleProperties
             RolePlanner.Balance([.. members.Reverse()], request).Changes.Select(c => (c.Node, c.To, c.Why))));
 
     [Fact]
-    public void After_a_handover_there_is_one_primary_and_nobody_else_has_lost_a_role() => Check((members, request) =>
+    public void A_drain_leaves_one_primary_and_demotes_no_other_member() => Check((members, request) =>
     {
         foreach (var node in members)
         {
@@ -153,7 +153,7 @@ public sealed class RoleProperties
             Assert.Equal(
                 own.After != MemberRole.Spare, plan.Warnings.Any(w => w.StartsWith($"{node.Name} stays", StringComparison.Ordinal)));
 
-            // The place is taken first, the primary moves then, and only after both the node leaves.
+            // The replacement gets the role, then the primary moves, and then the node leaves.
             Assert.Equal(plan.Changes.OrderBy(c => c.Node == node.Name ? 2 : (int)c.Kind), plan.Changes);
         }
     });

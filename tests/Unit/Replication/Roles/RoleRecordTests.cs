@@ -10,7 +10,7 @@ public sealed class RoleRecordTests
         DateTimeOffset.UnixEpoch);
 
     [Fact]
-    public void A_record_reads_what_it_writes()
+    public void A_record_round_trips()
     {
         var read = RoleRecord.FromJson(Record.ToJson())!;
 
@@ -19,7 +19,7 @@ public sealed class RoleRecordTests
     }
 
     [Fact]
-    public void A_role_of_a_newer_version_is_neither_voter_nor_spare() =>
+    public void An_unknown_role_is_read_as_StandBy() =>
         Assert.Equal(MemberRole.StandBy, RoleRecord.FromJson("""{"primary":"pg01","roles":{"pg02":"Witness"}}""")!.Of("pg02"));
 
     [Theory]
@@ -27,10 +27,10 @@ public sealed class RoleRecordTests
     [InlineData("")]
     [InlineData("{}")]
     [InlineData("{\"primary\":\"pg01\",\"roles\":{\"pg01\":[]}}")]
-    public void What_is_no_record_is_none(string? json) => Assert.Null(RoleRecord.FromJson(json));
+    public void An_invalid_record_parses_to_null(string? json) => Assert.Null(RoleRecord.FromJson(json));
 
     [Fact]
-    public void Another_primary_another_role_and_another_member_are_another_record()
+    public void A_record_does_not_match_a_different_primary_role_or_member()
     {
         var roles = Record.Roles.ToDictionary();
 

@@ -12,16 +12,16 @@ public sealed class RoleRoundsTests
     [Theory]
     [InlineData("1V 2V 3P", 29, false)]
     [InlineData("1V 2V 3P", 30, true)]
-    // Whoever comes, goes, fails or is barred is followed at once.
+    // A member that joins, leaves, fails or becomes ineligible triggers a round immediately.
     [InlineData("1V 2V 3P 4P", 1, true)]
     [InlineData("1V 2V", 1, true)]
     [InlineData("1V 2V-off 3P", 1, true)]
     [InlineData("1V 2V-never 3P", 1, true)]
     [InlineData("1V 2V-away 3P", 1, true)]
     [InlineData("1V 2V 3P(east)", 1, true)]
-    // The roles that a round gave are no reason for another.
+    // A round's own role changes do not trigger another.
     [InlineData("1V 2V 3V", 1, false)]
-    public void Another_is_due_after_the_interval_or_when_the_members_are_others(string members, int seconds, bool due)
+    public void A_round_is_due_after_the_interval_or_when_members_change(string members, int seconds, bool due)
     {
         var rounds = RoleRounds.After(Roster.Parse("1V 2V 3P"), TimeSpan.FromSeconds(100));
 
@@ -29,7 +29,7 @@ public sealed class RoleRoundsTests
     }
 
     [Fact]
-    public void Another_primary_is_followed_at_once()
+    public void A_round_is_due_immediately_when_the_primary_changes()
     {
         var members = Roster.Parse("1V 2V 3V");
         RoleMember[] moved = [members[0] with { IsPrimary = false }, members[1] with { IsPrimary = true }, members[2]];

@@ -7,8 +7,7 @@ public sealed class RoleRuleTests
 {
     private static readonly RoleRequest Request = new();
 
-    // What is expected: the role and its candidates, one after the other where calls follow; "none" for nothing, and whatever comes after
-    // the last is not looked at.
+    // The expected role and candidates of each successive call. "none" means no change. Later calls are not checked.
     [Theory]
     [InlineData("Handover 1", "1V", "none")]
     [InlineData("Handover 1", "1V 2P", "Voter 2")]
@@ -28,50 +27,51 @@ public sealed class RoleRuleTests
     [InlineData("Adjust", "1V 2V(0,3) 3V(0,9) 4V(0,1)", "Spare 3,2,4")]
     [InlineData("Adjust", "1V 2V 3V 4S 5S 6S 7S", "Spare 7,6,5,4; none")]
     [InlineData("Adjust", "1V 2V 3V 4S 5S-off", "none")]
-    // The one voter besides the primary in the domain that has two: never the last voter of another.
+    // The demoted Voter is the one that shares the primary's domain, never the last Voter of another domain.
     [InlineData("Adjust", "1V(0) 2V(0) 3V(1) 4V(2)", "Spare 2; StandBy 2; none")]
-    public void The_table(string call, string state, string expected) => Check(call, state, expected, Request);
+    public void Each_roster_produces_the_expected_role_and_candidates(string call, string state, string expected) =>
+        Check(call, state, expected, Request);
 
     [Theory]
-    // Any number of voters, not only odd ones: two nodes that are asked for two make two.
+    // The number of Voters may be even.
     [InlineData(2, 3, "Adjust", "1V 2P", "Voter 2; none")]
     [InlineData(2, 3, "Adjust", "1V 2V", "none")]
     [InlineData(1, 1, "Adjust", "1V 2V 3P", "Spare 2; StandBy 2,3; none")]
     [InlineData(4, 0, "Adjust", "1V 2P 3P 4P 5P", "Voter 2,3,4,5; Voter 3,4,5; Voter 4,5; none")]
-    // A domain that could be covered only by a voter too many is left: it would have to go again.
+    // A domain stays uncovered if it would need a surplus Voter, which would be demoted again.
     [InlineData(2, 0, "Adjust", "1V(0) 2V(1) 3V(1) 4P(2)", "Spare 3,2; none")]
     // Members without a domain share none.
     [InlineData(2, 1, "Adjust", "1V() 2V() 3P()", "StandBy 3; none")]
     [InlineData(2, 0, "Adjust", "1V(0) 2V(0) 3P()", "Voter 3; Spare 2; none")]
-    // Never to be promoted: no voter, also where there are too few; it may stream.
+    // A no_failover node is never a Voter, even if there are too few. It may be a StandBy.
     [InlineData(3, 3, "Adjust", "1V 2V-never 3P", "Voter 3; StandBy 2; none")]
     [InlineData(3, 3, "Adjust", "1V 2P-never 3P-never", "StandBy 2,3; StandBy 3; none")]
     [InlineData(2, 0, "Adjust", "1V 2V-off-never", "Spare 2; none")]
     [InlineData(3, 3, "Handover 2", "1V 2V 3P-never 4S-never", "none")]
     [InlineData(3, 3, "Handover 2", "1V 2S 3P-never 4S", "StandBy 3")]
-    // Out of service: no voter, counted nowhere, and otherwise left alone.
+    // A node out of service is not a Voter and is not counted. Its role is otherwise unchanged.
     [InlineData(3, 3, "Adjust", "1V 2V-away 3P", "Voter 3; StandBy 2; none")]
     [InlineData(2, 1, "Adjust", "1V 2V 3S-away 4P", "StandBy 4; none")]
     [InlineData(2, 1, "Adjust", "1V 2V 3S-off-away 4S 5P-away", "none")]
     [InlineData(3, 3, "Handover 2", "1V 2S 3P-away", "none")]
-    // On its way out: nothing is left to it, once its place is taken where somebody can take it.
+    // A drained node becomes a Spare, after another node has replaced it if one can.
     [InlineData(3, 3, "Adjust", "1V 2V 3V-leaving 4S", "Voter 4; Spare 3; none")]
     [InlineData(3, 0, "Adjust", "1V 2V-leaving 3V-leaving", "Spare 3,2; Spare 2; none")]
     [InlineData(2, 1, "Adjust", "1V 2V 3S-leaving 4P", "Spare 3; StandBy 4; none")]
     [InlineData(3, 3, "Adjust", "1V 2V-leaving 3S-leaving", "Spare 2,3; Spare 3; none")]
     [InlineData(2, 0, "Adjust", "1V-leaving 2V", "none")]
-    // Whatever is said of the primary, it votes.
+    // The primary is always a Voter.
     [InlineData(3, 0, "Adjust", "1V-never-away 2V 3V", "none")]
-    public void Any_numbers_and_members_that_an_administrator_has_spoken_of(
+    public void Custom_role_counts_and_administrative_states_are_respected(
         int voters, int standBys, string call, string state, string expected) =>
         Check(call, state, expected, new RoleRequest { Voters = voters, StandBys = standBys });
 
     [Theory]
     [InlineData("1V 2V 3V-off", "Spare 3; none")]
     [InlineData("1V 2V-off 3V-off 4S-off", "Spare 3,2; Spare 2; none")]
-    // Where somebody can take the place it is taken first.
+    // An available replacement gets the role first.
     [InlineData("1V 2V 3V-off 4S", "Voter 4; Spare 3; none")]
-    public void Relaxed_an_offline_voter_that_nobody_replaces_is_dropped(string state, string expected)
+    public void Relaxed_mode_demotes_an_offline_Voter_even_without_a_replacement(string state, string expected)
     {
         Check("Adjust", state, expected, Request with { Mode = RoleMode.Relaxed });
         Assert.Equal(
@@ -80,9 +80,9 @@ public sealed class RoleRuleTests
     }
 
     [Fact]
-    public void A_domain_that_has_no_voter_while_another_has_two_gets_one_and_then_the_other_loses_one()
+    public void An_uncovered_domain_gains_a_Voter_before_a_crowded_one_loses_one()
     {
-        // The first five of eight in one domain, the others in another, the later the better.
+        // Members 1 to 5 share one domain, and 6 to 8 another. Later members have a higher weight.
         var state = "1V(0,7) 2V(0,6) 3V(0,5) 4S(0,4) 5S(0,3) 6S(1,2) 7P(1,1) 8P(1,0)";
 
         Check("Adjust", state, "Voter 8,7,6; Spare 2,3; none", Request);

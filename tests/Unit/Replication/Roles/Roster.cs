@@ -3,13 +3,12 @@ using System.Text.RegularExpressions;
 
 namespace PgCluster.Tests.Unit.Roles;
 
-/// <summary>Members written down as the table of cases has them.</summary>
+/// <summary>A compact notation for members in test cases.</summary>
 internal static partial class Roster
 {
     /// <summary>
-    /// Members separated by blanks: id, role (V, S or P), -off when offline, -never when marked no_failover, -away when suspended, -leaving
-    /// when it hands over as well, (failure domain, rank) with the domain 0 when not given. As in the table a lower rank goes first, so
-    /// that it is the weight with its sign turned round. Member 1 is the primary.
+    /// Parses space-separated members: id, role (V, S or P), -off (offline), -never (no_failover), -away (suspended), -leaving (suspended
+    /// and draining), then (failure domain, rank). The domain defaults to 0. The rank is the negated weight. Member 1 is the primary.
     /// </summary>
     public static RoleMember[] Parse(string text) => [.. text.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(Member)];
 

@@ -9,14 +9,14 @@ public sealed class CommitQuorumTests
     private static readonly SynchronousPolicyRecord Policy = SynchronousPolicyRecord.Parse("pg01", 2, "ANY 1 (*)");
 
     [Fact]
-    public void Standbys_whose_disks_have_gone_back_are_no_quorum()
+    public void Standbys_behind_the_recorded_replicated_position_are_not_a_quorum()
     {
         Assert.True(HasAll("pg02", Last with { Replicated = new Lsn(500) }, null, Standby(2, 500), Standby(2, 400)));
         Assert.False(HasAll("pg02", Last with { Replicated = new Lsn(501) }, null, Standby(2, 500), Standby(2, 400)));
     }
 
     [Fact]
-    public void The_last_leader_has_its_own_commits_unless_its_disk_has_gone_back()
+    public void The_last_leader_has_every_commit_unless_it_is_behind_its_recorded_flush_position()
     {
         Assert.True(HasAll("pg01", Last with { Flushed = new Lsn(500) }, Standby(2, 500), null, null));
         Assert.False(HasAll("pg01", Last with { Flushed = new Lsn(501) }, Standby(2, 500), null, null));

@@ -13,20 +13,20 @@ public sealed class DurabilityRuleTests
     [Theory]
     [InlineData("pg01/a pg02/b pg03/c", "ANY 1 (pg02, pg03)", "Node", "+++")]
     [InlineData("pg01/a pg02/b pg03/c", "", "Node", "-++")]
-    // One of the two that may have acknowledged is down already: it may be the one that did.
+    // One of the two standbys is already down, and may be the only one that acknowledged.
     [InlineData("pg01/a pg02/b pg03/c-", "ANY 1 (pg02, pg03)", "Node", "-++")]
     [InlineData("pg01/a pg02/b pg03/c-", "ANY 1 (pg02)", "Node", "+++")]
     [InlineData("pg01/a pg02/b pg03/c-", "ANY 2 (pg02, pg03)", "Node", "+++")]
-    // The primary's domain takes a standby along that may have been the only one.
+    // The primary's domain includes a standby that may be the only one that acknowledged.
     [InlineData("pg01/a pg02/a pg03/b", "ANY 1 (pg02, pg03)", "Zone", "-+")]
     [InlineData("pg01/a pg02/a pg03/b", "ANY 1 (pg03)", "Zone", "++")]
     [InlineData("pg01/a pg02/a pg03/b", "ANY 2 (pg02, pg03)", "Zone", "++")]
     [InlineData("pg01/a pg02/a", "ANY 1 (pg02)", "Zone", "-")]
-    // One rack, spelt in three ways: nothing outlives it.
+    // All nodes are in one domain, spelled in three ways.
     [InlineData("pg01/rack pg02/Rack pg03/RACK", "ANY 1 (pg02, pg03)", "Zone", "-")]
-    // Without a domain a node is one of its own.
+    // A node without a domain counts as a separate domain.
     [InlineData("pg01/ pg02/ pg03/", "ANY 1 (pg02, pg03)", "Zone", "+++")]
-    public void Which_losses_are_survived(string nodes, string list, string scope, string answers)
+    public void Each_node_or_zone_loss_has_the_expected_verdict(string nodes, string list, string scope, string answers)
     {
         var verdicts = DurabilityRule.Judge(View(nodes, list), Cluster, Enum.Parse<DurabilityScope>(scope));
 
@@ -36,7 +36,7 @@ public sealed class DurabilityRuleTests
     }
 
     [Fact]
-    public void A_loss_that_is_not_survived_has_its_counter_example_and_what_to_do()
+    public void A_loss_that_is_not_survived_has_a_counterexample_and_advice()
     {
         var zone = DurabilityRule.Judge(View("pg01/a pg02/a pg03/b", "ANY 1 (pg02, pg03)"), Cluster, DurabilityScope.Zone)[0];
 
@@ -50,7 +50,7 @@ public sealed class DurabilityRuleTests
     }
 
     [Fact]
-    public void Nobody_waited_for_is_a_commit_lost()
+    public void Losing_the_primary_loses_commits_without_synchronous_standbys()
     {
         var node = DurabilityRule.Judge(View("pg01/a pg02/b pg03/c", ""), Cluster, DurabilityScope.Node)[0];
 
@@ -59,7 +59,7 @@ public sealed class DurabilityRuleTests
     }
 
     [Fact]
-    public void A_list_of_before_counts_as_long_as_it_is_on_record()
+    public void The_previous_standby_list_counts_while_it_is_recorded()
     {
         var view = View("pg01/a pg02/a pg03/c", "ANY 1 (pg03)");
         var before = SynchronousPolicyRecord.Parse("pg01", 1, "pg02");
@@ -75,7 +75,7 @@ public sealed class DurabilityRuleTests
     }
 
     [Fact]
-    public void Without_a_primary_nothing_can_be_said() =>
+    public void The_evaluation_fails_without_a_primary() =>
         Assert.Equal(Reason.NoPrimary, Assert.Throws<PgClusterException>(() =>
             DurabilityRule.Judge(View("pg01/a pg02/b", "pg02") with { Nodes = [] }, Cluster, DurabilityScope.Node)).Reason);
 

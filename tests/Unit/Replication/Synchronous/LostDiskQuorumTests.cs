@@ -8,7 +8,7 @@ public sealed class LostDiskQuorumTests
     [Theory]
     [InlineData(600UL, true)]
     [InlineData(200UL, false)]
-    public void A_last_leader_whose_disk_has_gone_back_proves_nothing_of_what_it_had_confirmed_before(ulong position, bool isComplete)
+    public void A_last_leader_that_lost_WAL_does_not_prove_commits_of_the_previous_policy(ulong position, bool isComplete)
     {
         var before = new SynchronousPolicyRecord("pg01", 1, 1, ["pg02"], EndsAt: new(1, new(500)));
         var quorum = new CommitQuorum(

@@ -7,7 +7,7 @@ namespace PgCluster.Tests.Unit.Synchronous;
 /// <summary>Which standbys a commit waits for.</summary>
 public sealed class SynchronousCasesTests
 {
-    // Standbys as in SynchronousPolicyRuleTests: well (+), just come back (~), gone for long (!), no_failover (#).
+    // Standbys as in SynchronousPolicyRuleTests: healthy (+), just returned (~), long disconnected (!), no_failover (#).
     [Theory]
     [InlineData("any 1", "s1+ s2+", "ANY 1 (s1, s2)")]
     [InlineData("any 1", "s1~ s2+", "ANY 1 (s2)")]
@@ -20,7 +20,7 @@ public sealed class SynchronousCasesTests
     [InlineData("performance", "s1+ s2+", "")]
     [InlineData("first 1", "s1+ s2+", "FIRST 1 (s1)")]
     [InlineData("first 2", "s1+ s2!", "FIRST 1 (s1)")]
-    public void Who_a_commit_waits_for(string asked, string standbys, string named)
+    public void The_standby_list_follows_the_configuration_and_the_standby_states(string asked, string standbys, string named)
     {
         var parts = asked.Split(' ');
         var config = parts.Length == 1

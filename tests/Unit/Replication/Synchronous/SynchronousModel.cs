@@ -6,9 +6,8 @@ using PgCluster.Engine.Replication;
 namespace PgCluster.Tests.Unit.Synchronous;
 
 /// <summary>
-/// A cluster in small: a log that is a number, standbys that have flushed up to somewhere, a list that PostgreSQL enforces (for a while
-/// beside the one before), a record, and an agent that takes one step at a time and can die between any two. It keeps account of what
-/// clients were told.
+/// A model of a cluster: WAL positions as numbers, the standby list that PostgreSQL enforces (briefly together with the previous one), the
+/// record in etcd, and an agent that can crash between any two steps. It tracks the commits acknowledged to clients.
 /// </summary>
 internal sealed class SynchronousModel
 {
@@ -45,7 +44,7 @@ internal sealed class SynchronousModel
 
     private IEnumerable<Node> Standbys => _nodes.Where(n => n != _primary);
 
-    /// <summary>Does one thing; which, the number says. Returns what was broken; null when nothing was.</summary>
+    /// <summary>Applies the numbered event. Returns the violated invariant, or null.</summary>
     public string? Do(int what, int who)
     {
         var node = Standbys.ElementAt(who % (_nodes.Count - 1));
@@ -70,7 +69,7 @@ internal sealed class SynchronousModel
                 Step();
                 break;
             case 6:
-                // The agent dies; the next one knows nothing.
+                // The agent crashes and loses its memory.
                 (_aloneSince, _looks, _isWritten) = (null, 0, false);
                 break;
             case 7:
@@ -80,7 +79,7 @@ internal sealed class SynchronousModel
                 Elect(who);
                 break;
             case 9:
-                // The role loop gives a vote, or takes it.
+                // The role loop grants or removes the Voter role.
                 node.IsVoter = !node.IsVoter;
                 break;
         }
@@ -93,7 +92,7 @@ internal sealed class SynchronousModel
     }
 
     /// <summary>
-    /// PostgreSQL tells clients of every commit that enough have; a process that has not read the new list yet goes by the old one.
+    /// Acknowledges the commits that enough standbys have flushed. A process that has not reloaded yet uses the old list.
     /// </summary>
     private void Acknowledge()
     {
@@ -114,10 +113,10 @@ internal sealed class SynchronousModel
         }
     }
 
-    /// <summary>One look of the leader's agent, and the one step it asks for.</summary>
+    /// <summary>One round of the leader's agent and its resulting step.</summary>
     private void Step()
     {
-        // A second look at a list sees it in force everywhere: what was fading is gone by then.
+        // By the second probe of a list, every process enforces it instead of the previous one.
         if (_looks > 0 && _fading is null)
         {
             _aloneSince ??= _written;
@@ -154,7 +153,7 @@ internal sealed class SynchronousModel
         {
             if (!list.IsSameAs(_enforced))
             {
-                // What an earlier change has left behind in one process is gone when the next is told; two changes are never that close.
+                // The model assumes that every process has loaded a change before the next one begins.
                 (_fading, _enforced, _aloneSince, _looks) = (_enforced, list, null, 0);
                 Changes++;
             }
@@ -163,7 +162,7 @@ internal sealed class SynchronousModel
         }
     }
 
-    /// <summary>The primary is lost for good, and whoever is up elects another, if it may.</summary>
+    /// <summary>The primary is lost permanently, and the running standbys hold an election.</summary>
     private void Elect(int who)
     {
         var voters = Standbys.Where(n => n.IsUp).ToArray();
@@ -198,8 +197,8 @@ internal sealed class SynchronousModel
     }
 
     /// <summary>
-    /// Whatever set of standbys could vote now: the winner has every commit that was promised to be kept, every acknowledged one when the
-    /// verdict says that it has, and the primary, should it still run, cannot acknowledge one that the winner lacks.
+    /// Checks every possible set of election participants. The winner has every guaranteed commit, and every acknowledged one if the
+    /// verdict claims so. A primary that still runs cannot acknowledge a commit that the winner lacks.
     /// </summary>
     private string? Judge()
     {
@@ -224,7 +223,7 @@ internal sealed class SynchronousModel
                 return $"{name} is said to have every acknowledged commit, and has not";
             }
 
-            // The next list may come into force too: its record stands already.
+            // The next list is already recorded, so it may take effect too.
             foreach (var list in new[] { _enforced, _fading, Next() }.OfType<SynchronousList>().Where(l => l.Count > 0))
             {
                 var free = all.Count(n => list.Names(n.Name) && (!voters.Contains(n) || n.Flushed > winner.Flushed));

@@ -6,9 +6,9 @@ using PgCluster.Tests.Unit.Support;
 namespace PgCluster.Tests.Unit.Synchronous;
 
 /// <summary>
-/// No election loses an acknowledged commit, at whatever point of a change of the list it is held: over random sequences of commits,
-/// flushes, losses, returns, single steps of the leader's agent, its death between any two of them, votes given and taken by the role loop,
-/// and takeovers. The judge is the election's own rule, asked for every set of voters after each event.
+/// No election loses an acknowledged commit at any point of a change of the standby list. The random events are commits, flushes, node
+/// failures and returns, steps and crashes of the leader's agent, role changes and automatic failovers. After each event, the real election
+/// rule is evaluated for every set of participants.
 /// </summary>
 public sealed class SynchronousPolicyProperties
 {
@@ -30,7 +30,7 @@ public sealed class SynchronousPolicyProperties
                 new SynchronousConfig { Mode = mode, Method = method, Standbys = run.count }, run.nodes, run.domains, run.places);
             foreach (var (what, who) in run.events)
             {
-                // Looks are frequent; so are commits and flushes. Agents die and primaries change now and then.
+                // Agent rounds, commits and flushes are frequent. Agent crashes and failovers are rare.
                 var broken = model.Do(Weighted[what % Weighted.Length], who);
                 if (broken is not null)
                 {
@@ -42,7 +42,7 @@ public sealed class SynchronousPolicyProperties
             changes += model.Changes;
         }).Verify(cases: 150);
 
-        // It says nothing when nothing happens.
+        // The property would be vacuous without elections and changes.
         Assert.True(elections > 50 && changes > 100, $"{elections} elections, {changes} changes");
     }
 

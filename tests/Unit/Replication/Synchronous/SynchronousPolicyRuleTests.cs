@@ -7,28 +7,28 @@ namespace PgCluster.Tests.Unit.Synchronous;
 
 public sealed class SynchronousPolicyRuleTests
 {
-    // A standby is name[/domain][*weight][?][+|-|~|!|#|%]: no voter (?), well for long (+), just come (~), just gone (-), gone for long
-    // (!), never to lead and well (#), suspended and well (%). The primary is in domain a, and with as many places for voters as there are
-    // in the last column.
+    // A standby is name[/domain][*weight][?][+|-|~|!|#|%]: not a Voter (?), stable (+), just connected (~), just disconnected (-), long
+    // disconnected (!), healthy but no_failover (#), healthy but suspended (%). The primary is in domain a. The last column is the number
+    // of places for synchronous candidates.
     [Theory]
-    // Nobody waits, whoever is there.
+    // Performance mode lists no standby.
     [InlineData("performance 1 any", "pg02+ pg03+", "ANY 1 (pg02, pg03)", "")]
     // The operator's list is left alone.
     [InlineData("manual 1 any", "pg02! pg03+", "FIRST 1 (pg02)", "FIRST 1 (pg02)")]
-    // Any: every one that may be; first: as many as are waited for.
+    // ANY lists every eligible standby. FIRST lists only the required number.
     [InlineData("availability 1 any", "pg02+ pg03+", "", "ANY 1 (pg02, pg03)")]
     [InlineData("availability 1 first", "pg02+ pg03+", "", "FIRST 1 (pg02)")]
     [InlineData("availability 2 first", "pg02+ pg03+ pg04+", "", "FIRST 2 (pg02, pg03)")]
-    // Who is lost leaves the list, and another takes the place.
+    // A lost standby is replaced.
     [InlineData("availability 1 any", "pg02! pg03+", "ANY 1 (pg02, pg03)", "ANY 1 (pg03)")]
     [InlineData("availability 1 first", "pg02! pg03+", "FIRST 1 (pg02)", "FIRST 1 (pg03)")]
-    // Not at once: it may have lost its connection for a moment.
+    // The replacement is delayed, because the disconnect may be brief.
     [InlineData("availability 1 first", "pg02- pg03+", "FIRST 1 (pg02)", "FIRST 1 (pg02)")]
-    // Who has just come back is not waited for yet; in protection it is when commits wait in any case.
+    // A standby that has just returned is not listed yet, except in protection mode when commits are blocked anyway.
     [InlineData("availability 1 first", "pg02~ pg03!", "", "")]
     [InlineData("protection 1 first", "pg02~ pg03!", "FIRST 1 (pg03)", "FIRST 1 (pg02)")]
     [InlineData("availability 1 any", "pg02+ pg03~", "ANY 1 (pg02)", "ANY 1 (pg02)")]
-    // Availability gives way down to none, protection never.
+    // Availability mode lowers the count, down to zero. Protection mode never does.
     [InlineData("availability 2 any", "pg02+ pg03!", "ANY 2 (pg02, pg03)", "ANY 1 (pg02)")]
     [InlineData("protection 2 any", "pg02+ pg03!", "ANY 2 (pg02, pg03)", "ANY 2 (pg02, pg03)")]
     [InlineData("availability 1 any", "pg02! pg03!", "ANY 1 (pg02)", "")]
@@ -39,49 +39,50 @@ public sealed class SynchronousPolicyRuleTests
     [InlineData("availability 1 any", "pg02/a+ pg03/b+ pg04/c+", "", "ANY 1 (pg03, pg04)")]
     [InlineData("availability 2 any", "pg02/a+ pg03/b+", "", "ANY 2 (pg03, pg02)")]
     [InlineData("availability 1 first", "pg02/a+ pg03/b+ pg04/b*5+", "", "FIRST 1 (pg04)")]
-    // Who is on the list and well gives way for a better domain, not for weight or name.
+    // A healthy listed standby is replaced for a better domain, but not for weight or name.
     [InlineData("availability 1 first", "pg02/a+ pg03/b+", "FIRST 1 (pg02)", "FIRST 1 (pg03)")]
     [InlineData("availability 1 first", "pg02*9+ pg03+", "FIRST 1 (pg03)", "FIRST 1 (pg03)")]
-    // A commit that only such a node has could not be saved by promoting it.
+    // A no_failover node cannot be promoted, so a commit that only it has would be lost.
     [InlineData("availability 1 any", "pg02# pg03+", "", "ANY 1 (pg03)")]
     [InlineData("availability 1 any", "pg02#", "ANY 1 (pg02)", "")]
-    // Who is out of service gives way, however well; protection then keeps its place for who may come back.
+    // A standby out of service is removed even if healthy. Protection mode keeps its place for a standby that may return.
     [InlineData("availability 1 any", "pg02% pg03+", "ANY 1 (pg02, pg03)", "ANY 1 (pg03)")]
     [InlineData("availability 1 first", "pg02% pg03+", "FIRST 1 (pg02)", "FIRST 1 (pg03)")]
     [InlineData("availability 1 any", "pg02%", "ANY 1 (pg02)", "")]
-    // Whoever is there takes its place at once, and nobody who is not needed.
+    // Any connected standby replaces it immediately, but only if one is needed.
     [InlineData("availability 1 any", "pg02% pg03~", "ANY 1 (pg02)", "ANY 1 (pg03)")]
     [InlineData("availability 2 first", "pg02% pg03~ pg04~", "FIRST 2 (pg02)", "FIRST 1 (pg03)")]
     [InlineData("availability 1 any", "pg02% pg03+ pg04~", "ANY 1 (pg02, pg03)", "ANY 1 (pg03)")]
     [InlineData("availability 1 any", "pg02% pg03-", "ANY 1 (pg02)", "")]
     [InlineData("protection 1 any", "pg02% pg03!", "ANY 1 (pg02)", "ANY 1 (pg03)")]
-    // Voters are named, and who is none leaves the list.
+    // Voters are listed, and other standbys are removed.
     [InlineData("availability 1 any", "pg02+ pg03+ pg04?+", "ANY 1 (pg02, pg03)", "ANY 1 (pg02, pg03)", 2)]
     [InlineData("availability 1 any", "pg02+ pg03+ pg04?+", "ANY 1 (pg02, pg03, pg04)", "ANY 1 (pg02, pg03)", 2)]
     [InlineData("availability 1 first", "pg02?+ pg03+", "FIRST 1 (pg02)", "FIRST 1 (pg03)", 1)]
-    // A voter's place is taken by one that is well while it is away, and no more places than there are.
+    // A healthy standby substitutes for an absent Voter, up to the number of places.
     [InlineData("availability 1 any", "pg02+ pg03! pg04?+ pg05?+", "ANY 1 (pg02, pg03)", "ANY 1 (pg02, pg04)", 2)]
     [InlineData("availability 1 any", "pg02+ pg03! pg04?+ pg05?+", "ANY 1 (pg02, pg05)", "ANY 1 (pg02, pg05)", 2)]
     [InlineData("availability 1 any", "pg02+ pg03! pg04?~", "ANY 1 (pg02, pg03)", "ANY 1 (pg02)", 2)]
     [InlineData("availability 2 any", "pg02+ pg03! pg04?+", "ANY 2 (pg02, pg03)", "ANY 2 (pg02, pg04)", 2)]
     [InlineData("protection 2 first", "pg02+ pg03! pg04?+", "FIRST 2 (pg02, pg03)", "FIRST 2 (pg02, pg04)", 2)]
-    // With no more nodes than places nobody's vote matters: three nodes are named as they always were.
+    // Roles do not matter when there are no more standbys than places.
     [InlineData("availability 1 any", "pg02?+ pg03?+", "", "ANY 1 (pg02, pg03)", 2)]
-    // Voters above the number asked for, between the coming of one and the going of another, are all named.
+    // Surplus Voters during a role transfer are all listed.
     [InlineData("availability 1 any", "pg02+ pg03+ pg04+", "ANY 1 (pg02, pg03)", "ANY 1 (pg02, pg03, pg04)", 2)]
-    // Who has just become a voter is not waited for yet, and who was one stands in for it.
+    // A new Voter is not listed yet, and the former one substitutes for it.
     [InlineData("availability 2 any", "pg02+ pg03?+ pg04~", "ANY 2 (pg02, pg03)", "ANY 2 (pg02, pg03)", 2)]
-    // Protection waits for a voter that is gone when nobody else is there.
+    // Protection mode waits for a lost Voter when there is no substitute.
     [InlineData("protection 2 any", "pg02+ pg03! pg04?!", "ANY 2 (pg02, pg03)", "ANY 2 (pg02, pg03)", 2)]
     [InlineData("protection 2 any", "pg02+ pg03?! pg04!", "ANY 1 (pg02)", "ANY 2 (pg02, pg04)", 2)]
-    public void Which_standbys_commits_wait_for(string config, string standbys, string present, string wanted, int places = int.MaxValue) =>
+    public void The_standby_list_is_chosen_by_mode_health_role_and_failure_domain(
+        string config, string standbys, string present, string wanted, int places = int.MaxValue) =>
         Assert.Equal(
             wanted, Plain(SynchronousPolicyRule.Choose(Config(config), "a", Standbys(standbys), SynchronousList.Parse(present), places)));
 
     [Fact]
-    public void Who_leaves_because_of_its_role_is_said_to()
+    public void A_removal_because_of_the_role_states_that_reason()
     {
-        // The list that is wider than both comes first, and nobody leaves it.
+        // Start from the intermediate list, because the step to it removes no standby.
         const string Wide = "ANY 2 (pg02, pg03, pg04)";
         var situation = Situation(
             "availability 1 any", "pg02+ pg03+ pg04?+", Wide, SynchronousList.Parse(Wide).Of("pg01", 1)) with { Places = 2 };
@@ -90,24 +91,24 @@ public sealed class SynchronousPolicyRuleTests
     }
 
     [Theory]
-    // A wider list stands between two, with no more slack than the narrower.
+    // The intermediate list is the union, and tolerates no more missing standbys than the narrower list.
     [InlineData("ANY 1 (pg02)", "ANY 1 (pg03)", "pg02+ pg03+", "ANY 2 (pg03, pg02)")]
     [InlineData("ANY 2 (pg03, pg02)", "ANY 1 (pg03)", "pg02+ pg03+", "ANY 1 (pg03)")]
     [InlineData("ANY 1 (pg02)", "ANY 1 (pg02, pg03)", "pg02+ pg03+", "ANY 2 (pg02, pg03)")]
     [InlineData("ANY 2 (pg02, pg03)", "ANY 1 (pg02, pg03)", "pg02+ pg03+", "ANY 1 (pg02, pg03)")]
     [InlineData("ANY 1 (pg02, pg03)", "ANY 1 (pg03, pg04)", "pg02+ pg03+ pg04+", "ANY 2 (pg03, pg04, pg02)")]
-    // Not where commits would wait for one that is gone.
+    // It is skipped if commits would wait for a lost standby.
     [InlineData("ANY 1 (pg02)", "ANY 1 (pg03)", "pg02! pg03+", "ANY 1 (pg03)")]
     [InlineData("ANY 1 (pg02, pg03)", "ANY 1 (pg03)", "pg02! pg03+", "ANY 1 (pg03)")]
-    // Nothing has to be kept together with nothing.
+    // A change from or to an empty list needs no intermediate list.
     [InlineData("", "ANY 1 (pg02, pg03)", "pg02+ pg03+", "ANY 1 (pg02, pg03)")]
     [InlineData("ANY 1 (pg02)", "", "pg02!", "")]
-    public void What_stands_between_two_lists(string present, string wanted, string standbys, string next) =>
+    public void A_change_uses_an_intermediate_list_where_one_is_needed(string present, string wanted, string standbys, string next) =>
         Assert.Equal(
             next, Plain(SynchronousPolicyRule.Towards(SynchronousList.Parse(present), SynchronousList.Parse(wanted), Standbys(standbys))));
 
     [Fact]
-    public void A_change_goes_on_record_then_to_PostgreSQL_and_the_old_list_goes_last()
+    public void A_change_is_recorded_then_applied_and_the_old_list_is_dropped_last()
     {
         var lost = Situation("availability 1 first", "pg02! pg03+", "FIRST 1 (pg02)", null);
         Assert.Equal("FIRST 1 (pg02)", Shown(SynchronousPolicyRule.Next(lost).Record));
@@ -123,8 +124,7 @@ public sealed class SynchronousPolicyRuleTests
         Assert.Equal("FIRST 1 (pg03)", Plain(step.Enforce!));
         Assert.Contains("pg02 has been unavailable", step.Why, StringComparison.Ordinal);
 
-        // Not before it is certain that the old one is not enforced any more, and not before the new standby has what was acknowledged
-        // under it.
+        // The old list stays recorded until it is certainly not enforced and the new standby has the commits acknowledged under it.
         lost = lost with { Server = Server("FIRST 1 (pg03)", ("pg03", 900)) };
         Assert.True(SynchronousPolicyRule.Next(lost).IsNothing);
         Assert.True(SynchronousPolicyRule.Next(lost with { SolePolicySince = new Lsn(950) }).IsNothing);
@@ -147,7 +147,7 @@ public sealed class SynchronousPolicyRuleTests
     }
 
     [Fact]
-    public void A_list_that_an_agent_before_may_have_left_half_written_is_written_over_before_it_leaves_the_record()
+    public void A_new_agent_rewrites_the_setting_before_it_drops_the_previous_list()
     {
         var policy = SynchronousList.Parse("FIRST 1 (pg02)")
             .Of("pg01", 1) with { Previous = SynchronousList.Parse("FIRST 1 (pg03)").Of("pg01", 1) };
@@ -163,7 +163,7 @@ public sealed class SynchronousPolicyRuleTests
     }
 
     [Fact]
-    public void What_an_operator_enforced_by_hand_goes_on_record_first_of_all()
+    public void A_manually_set_list_is_recorded_before_any_other_change()
     {
         var policy = SynchronousList.Parse("ANY 1 (pg02, pg03)").Of("pg01", 1);
         var step = SynchronousPolicyRule.Next(Situation("availability 1 any", "pg02+ pg03+", "FIRST 1 (pg03)", policy));
@@ -173,7 +173,7 @@ public sealed class SynchronousPolicyRuleTests
     }
 
     [Fact]
-    public void While_nobody_is_waited_for_the_list_before_holds_until_everybody_who_may_lead_has_its_commits()
+    public void With_an_empty_list_the_previous_one_stays_until_all_eligible_nodes_have_its_commits()
     {
         var policy = SynchronousList.None.Of("pg01", 1) with { Previous = SynchronousList.Parse("ANY 1 (pg02)").Of("pg01", 1) };
         var situation = Situation("performance 1 any", "pg02+ pg03+ pg04#", "", policy) with { SolePolicySince = new Lsn(900) };
@@ -184,17 +184,16 @@ public sealed class SynchronousPolicyRuleTests
     }
 
     [Theory]
-    // Fewer standbys than before: as many as the new list asks for are enough, and there will never be more.
+    // When the count decreases, the count of the new list is sufficient, because more may never catch up.
     [InlineData("FIRST 2 (pg02, pg03)", "FIRST 1 (pg04)", "pg04", true)]
     [InlineData("FIRST 1 (pg02)", "FIRST 2 (pg02, pg03)", "pg02", false)]
     [InlineData("FIRST 1 (pg02)", "FIRST 2 (pg02, pg03)", "pg02 pg03", true)]
-    // Not those whom nobody waits for.
+    // Unlisted standbys do not count.
     [InlineData("FIRST 1 (pg02)", "FIRST 1 (pg03)", "pg02 pg04", false)]
-    // Nobody is waited for any more: everybody who may lead.
+    // With an empty list, every node that may be promoted must catch up.
     [InlineData("FIRST 2 (pg02, pg03)", "", "pg02 pg03", false)]
     [InlineData("FIRST 2 (pg02, pg03)", "", "pg02 pg03 pg04", true)]
-    public void The_list_before_is_dropped_once_the_standbys_of_the_new_one_have_its_commits(
-        string before, string now, string arrived, bool dropped)
+    public void The_previous_list_is_dropped_once_the_new_standbys_have_its_commits(string before, string now, string arrived, bool dropped)
     {
         var policy = SynchronousList.Parse(now).Of("pg01", 1) with { Previous = SynchronousList.Parse(before).Of("pg01", 1) };
         var server = Server(
@@ -211,7 +210,7 @@ public sealed class SynchronousPolicyRuleTests
     // One out of service is not waited for.
     [InlineData("availability", 1, "pg01", "pg01 pg03", "ANY 1 (pg01)", "pg03")]
     [InlineData("availability", 1, "pg01", "pg03", "", "pg03")]
-    // Too few others: the last leader is waited for, where it is not known to be gone.
+    // With too few other standbys, the last leader is listed unless it is known to be down.
     [InlineData("availability", 2, "pg01", "pg01 pg03", "ANY 2 (pg01, pg03)")]
     [InlineData("availability", 1, "pg01", "pg01", "ANY 1 (pg01)")]
     [InlineData("availability", 1, "pg01", "", "")]
@@ -219,11 +218,11 @@ public sealed class SynchronousPolicyRuleTests
     [InlineData("protection", 1, "pg03", "", "ANY 1 (pg01)", "", "pg01")]
     [InlineData("performance", 1, "pg01", "pg01 pg03", "")]
     [InlineData("manual", 1, "pg01", "pg01 pg03", "FIRST 1 (pg01, pg03)")]
-    // Voters; one that is none goes before the last leader only where the others are too few.
+    // Voters are preferred. Another standby ranks above the last leader only when there are too few of them.
     [InlineData("availability", 1, "pg00", "pg01 pg03", "ANY 1 (pg01)", "", "pg03", 2)]
     [InlineData("availability", 1, "pg00", "pg01 pg03", "ANY 1 (pg01, pg03)", "", "pg03", 3)]
     [InlineData("availability", 1, "pg01", "pg01 pg03", "ANY 1 (pg03)", "", "pg03", 2)]
-    public void A_new_leader_begins_with_a_list_of_its_own(
+    public void A_new_leader_computes_its_initial_standby_list(
         string mode, int count, string last, string there, string own, string suspended = "", string spare = "", int voters = 3)
     {
         var config = new ClusterConfig
@@ -271,14 +270,14 @@ public sealed class SynchronousPolicyRuleTests
     [InlineData("ANY 1 (pg02, *)", null)]
     [InlineData("ANY 1 (pg03)", null)]
     [InlineData("", null)]
-    public void A_copy_of_a_primary_waits_for_that_primary_instead_of_itself(string theirs, string? own) =>
+    public void The_list_in_a_base_backup_names_the_source_instead_of_the_node_itself(string theirs, string? own) =>
         Assert.Equal(own, SynchronousList.Parse(theirs).ForCopy("pg02", "pg01") is { } list ? Plain(list) : null);
 
     [Theory]
     [InlineData("ANY 2 (\"pg-02\", \"pg.03\")")]
     [InlineData("FIRST 1 (\"pg02\")")]
     [InlineData("")]
-    public void A_list_reads_what_it_writes(string text) => Assert.Equal(text, SynchronousList.Parse(text).Text);
+    public void A_list_round_trips(string text) => Assert.Equal(text, SynchronousList.Parse(text).Text);
 
     internal static SynchronousConfig Config(string text)
     {

@@ -8,7 +8,7 @@ public sealed class DirectSqlNoticeTests
     private readonly DirectSqlNotice _notice = new(2);
 
     [Fact]
-    public void Says_once_that_a_login_is_refused_and_only_at_the_third_look()
+    public void A_refused_login_is_reported_once_at_the_third_probe()
     {
         Assert.Null(Take("pg01", ServerAnswer.Refused));
         Assert.Null(Take("pg01", ServerAnswer.Refused));
@@ -21,7 +21,7 @@ public sealed class DirectSqlNoticeTests
     }
 
     [Fact]
-    public void A_server_that_answered_before_and_refuses_is_only_stopping()
+    public void Refusals_by_a_server_that_responded_before_are_not_reported()
     {
         Assert.Null(Take("pg01", ServerAnswer.Writes));
         for (var look = 0; look < 5; look++)
@@ -31,7 +31,7 @@ public sealed class DirectSqlNoticeTests
     }
 
     [Fact]
-    public void Says_once_that_no_server_answers_and_only_after_three_looks_at_each()
+    public void Unreachable_servers_are_reported_once_after_three_probes_of_each()
     {
         for (var look = 0; look < 5; look++)
         {
@@ -45,7 +45,7 @@ public sealed class DirectSqlNoticeTests
     }
 
     [Fact]
-    public void Servers_that_answered_once_can_be_down_without_a_word()
+    public void Unreachable_servers_are_not_reported_once_any_has_responded()
     {
         Assert.Null(Take("pg01", ServerAnswer.Standby));
         for (var look = 0; look < 5; look++)

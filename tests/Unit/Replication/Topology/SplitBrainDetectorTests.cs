@@ -8,7 +8,7 @@ public sealed class SplitBrainDetectorTests
     private readonly SplitBrainDetector _detector = new();
 
     [Fact]
-    public void Two_that_write_all_along_are_reported_once_with_timelines_and_positions()
+    public void Two_concurrent_writers_are_reported_once_with_timelines_and_positions()
     {
         Assert.Null(Writes("pg01", 1.0, 1));
         Assert.Null(Writes("pg02", 1.1, 2));
@@ -24,9 +24,9 @@ public sealed class SplitBrainDetectorTests
     }
 
     [Fact]
-    public void One_that_was_replaced_between_its_looks_is_not_reported()
+    public void A_failover_between_two_probes_is_not_reported()
     {
-        // pg01 is stopped at 2.5, pg02 promoted at 2.6: at no moment do both write, though the last look at pg01 found it writing.
+        // pg01 stops at 2.5 and pg02 is promoted at 2.6. They never overlap, although the last probe found pg01 writable.
         Assert.Null(Writes("pg01", 1.0, 1));
         Assert.Null(Standby("pg02", 1.1));
         Assert.Null(Writes("pg01", 2.0, 1));
@@ -39,7 +39,7 @@ public sealed class SplitBrainDetectorTests
     }
 
     [Fact]
-    public void One_look_at_the_second_is_not_enough()
+    public void One_probe_of_a_second_writer_is_not_enough()
     {
         Assert.Null(Writes("pg01", 1.0, 1));
         Assert.Null(Writes("pg01", 2.0, 1));
@@ -49,9 +49,9 @@ public sealed class SplitBrainDetectorTests
     }
 
     [Fact]
-    public void What_was_asked_before_the_other_answered_proves_nothing()
+    public void A_probe_sent_before_the_other_writer_responded_does_not_prove_an_overlap()
     {
-        // pg01's second answer was long on its way: it was asked before pg02 began to write.
+        // pg01's second probe was slow, and was sent before pg02 became writable.
         Assert.Null(Writes("pg01", 1.0, 1));
         Assert.Null(Writes("pg02", 2.5, 2));
         Assert.Null(Take(new ServerProbeResult("pg01", ServerAnswer.Writes, Seconds(2.0), Seconds(2.6), 1, new Lsn(1))));
@@ -60,7 +60,7 @@ public sealed class SplitBrainDetectorTests
     }
 
     [Fact]
-    public void Another_timeline_begins_anew()
+    public void A_timeline_change_restarts_the_observation()
     {
         Assert.Null(Writes("pg01", 1.0, 1));
         Assert.Null(Writes("pg02", 1.1, 2));
@@ -70,7 +70,7 @@ public sealed class SplitBrainDetectorTests
     }
 
     [Fact]
-    public void It_ends_with_an_answer_or_with_the_second_silence()
+    public void A_split_brain_ends_when_a_writer_is_a_standby_or_misses_two_probes()
     {
         Begin();
         var over = Standby("pg01", 3.0);
@@ -89,7 +89,7 @@ public sealed class SplitBrainDetectorTests
     }
 
     [Fact]
-    public void A_single_silence_does_not_end_it()
+    public void One_missed_probe_does_not_end_a_split_brain()
     {
         Begin();
         Assert.Null(Silent("pg02", 3.1));
@@ -98,7 +98,7 @@ public sealed class SplitBrainDetectorTests
     }
 
     [Fact]
-    public void A_third_is_reported_and_its_leaving_too()
+    public void Changes_in_the_set_of_writers_are_reported()
     {
         Begin();
         Assert.Null(Writes("pg03", 2.2, 3));
@@ -111,7 +111,7 @@ public sealed class SplitBrainDetectorTests
     }
 
     [Fact]
-    public void One_that_refuses_the_login_is_neither_writer_nor_standby()
+    public void A_refused_login_counts_as_a_missed_probe()
     {
         Begin();
         Assert.Null(Refused("pg02", 3.1));

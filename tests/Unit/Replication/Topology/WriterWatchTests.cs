@@ -9,7 +9,7 @@ namespace PgCluster.Tests.Unit.Topology;
 public sealed class WriterWatchTests
 {
     [Fact]
-    public async Task Without_nodes_it_waits_until_it_is_ended()
+    public async Task A_watch_without_nodes_waits_until_canceled()
     {
         using var end = new CancellationTokenSource();
         var run = new WriterWatch(Substitute.For<IServerProbe>(), new FakeTimeProvider())

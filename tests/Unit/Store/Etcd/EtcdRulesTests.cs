@@ -22,11 +22,11 @@ public sealed class EtcdRulesTests
     }
 
     [Fact]
-    public void Everything_is_a_range_from_zero_to_zero() =>
+    public void The_whole_keyspace_is_the_range_from_zero_to_zero() =>
         Assert.Equal((ByteString.CopyFrom(0), ByteString.CopyFrom(0)), new EtcdKeyspace("").ToRange(""));
 
     [Fact]
-    public void Keys_lose_their_namespace_on_the_way_back()
+    public void The_namespace_is_added_to_sent_keys_and_removed_from_received_ones()
     {
         var keys = new EtcdKeyspace("/größe");
         Assert.Equal("/größe/ä", keys.ToWire("/ä").ToStringUtf8());
@@ -35,7 +35,7 @@ public sealed class EtcdRulesTests
     }
 
     [Fact]
-    public void Pauses_double_up_to_the_limit_and_are_cut_by_at_most_half()
+    public void The_backoff_doubles_up_to_the_limit_and_jitter_removes_at_most_half()
     {
         var chance = 1.0;
         var backoff = new Backoff(TimeSpan.FromMilliseconds(100), () => chance);
@@ -46,7 +46,7 @@ public sealed class EtcdRulesTests
     }
 
     [Fact]
-    public void Each_member_has_a_short_try_and_then_each_a_longer_one()
+    public void The_attempt_timeout_grows_after_each_round_of_members()
     {
         var time = new ManualTime();
         var budget = new RequestDeadline(TimeSpan.FromSeconds(2.7), TimeSpan.FromSeconds(0.3), 2, time, CancellationToken.None);
@@ -64,7 +64,7 @@ public sealed class EtcdRulesTests
     }
 
     [Fact]
-    public void A_lock_record_comes_back_and_any_other_value_is_somebody_unnamed()
+    public void A_lock_holder_round_trips_and_an_invalid_value_is_an_unnamed_holder()
     {
         var since = new DateTimeOffset(2026, 1, 2, 3, 4, 5, TimeSpan.Zero);
         var record = new LockHolder("a@b", "failover to \"pg02\"").ToJson(since);
@@ -91,7 +91,7 @@ public sealed class EtcdRulesTests
     [InlineData(StatusCode.FailedPrecondition, true, "Final", "etcdserver: authentication is not enabled")]
     [InlineData(StatusCode.FailedPrecondition, true, "Retry", "etcdserver: rpc not supported for learner")]
     [InlineData(StatusCode.FailedPrecondition, true, "Retry", "etcdserver: not capable")]
-    public void Statuses_say_whether_to_try_again(StatusCode status, bool hasUser, string expected, string detail = "") =>
+    public void The_gRPC_status_determines_whether_to_retry(StatusCode status, bool hasUser, string expected, string detail = "") =>
         Assert.Equal(expected, EtcdErrors.Classify(new RpcException(new Status(status, detail)), hasUser).ToString());
 
     [Theory]
@@ -106,7 +106,7 @@ public sealed class EtcdRulesTests
         Assert.Equal(expected, EtcdErrors.ReasonOf(new RpcException(new Status(status, detail))));
 
     [Fact]
-    public void Certificates_that_do_not_fit_are_recognised_by_type()
+    public void A_certificate_refusal_is_recognized_by_its_exception_type()
     {
         Assert.True(EtcdErrors.IsCertificateRefusal(
             new RpcException(new Status(StatusCode.Unavailable, "", new HttpRequestException("", new AuthenticationException())))));
@@ -114,7 +114,7 @@ public sealed class EtcdRulesTests
     }
 
     [Fact]
-    public void Options_that_cannot_be_used_say_which()
+    public void An_invalid_option_is_named_in_the_error()
     {
         var good = new Uri("http://127.0.0.1:2379");
         Assert.Equal("", Problem(new EtcdOptions { Endpoints = [good] }));
@@ -140,7 +140,7 @@ public sealed class EtcdRulesTests
     }
 
     [Fact]
-    public void Conditions_hold_here_as_they_hold_in_etcd()
+    public void Conditions_are_evaluated_locally_as_in_etcd()
     {
         var keys = new KeySnapshot(9, new Dictionary<string, KeyState> { ["k"] = new("v", 3, 5, 2, 0), ["no"] = default });
         Assert.True(keys.Satisfies([]));

@@ -9,11 +9,11 @@ using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Etcd;
 
-/// <summary>What a newer version may store in etcd or send: fields and enum values that this version does not have.</summary>
+/// <summary>Fields and enum values that a newer version may store in etcd or send.</summary>
 public sealed class NewerFormatTests
 {
     [Fact]
-    public void A_report_with_unknown_fields_and_values_is_kept_and_promises_nothing()
+    public void A_report_with_unknown_fields_and_values_is_read_with_safe_fallbacks()
     {
         var status = new PostgresStatus
         {
@@ -36,7 +36,7 @@ public sealed class NewerFormatTests
     }
 
     [Fact]
-    public void An_unknown_outcome_in_the_history_is_no_success()
+    public void An_unknown_outcome_in_the_history_is_read_as_NeedsOperator()
     {
         var report = OperationHistory.FromJson("""
             {"id":"1","kind":"restore","cluster":"c","outcome":"Postponed","error_reason":"BackupMissing",
@@ -82,7 +82,7 @@ public sealed class NewerFormatTests
     [InlineData(StoreKeys.Operation, """{"id":"1","state":"Deferred","target":"pg02"}""")]
     [InlineData(StoreKeys.Synchronous, "null")]
     [InlineData(StoreKeys.Cluster, "")]
-    public void A_record_about_leadership_that_cannot_be_read_is_not_absent(string key, string value)
+    public void An_unreadable_leadership_record_is_an_error_instead_of_absent(string key, string value)
     {
         Assert.All(Records(State()), Assert.Null);
 

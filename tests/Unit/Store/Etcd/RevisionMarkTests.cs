@@ -7,7 +7,7 @@ public sealed class RevisionMarkTests
     private readonly RevisionMark _mark = new();
 
     [Fact]
-    public void Responses_that_overtake_each_other_are_no_step_back()
+    public void Reordered_responses_do_not_start_a_new_generation()
     {
         var sent = _mark.Now;
         _mark.Observe(sent, 11);

@@ -9,7 +9,7 @@ namespace PgCluster.Tests.Unit.Etcd;
 public sealed class WatchCursorTests
 {
     [Fact]
-    public void Events_move_the_cursor_behind_them_and_lose_the_namespace()
+    public void Events_advance_the_cursor_and_their_keys_omit_the_namespace()
     {
         var cursor = new WatchCursor(new EtcdKeyspace("/ns"), 10);
         var events = cursor.Accept(Response(30, Put("/ns/k", "v", 12), Deleted("/ns/k", 14)));
@@ -18,7 +18,7 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
-    public void Events_of_one_transaction_all_come()
+    public void All_events_of_a_transaction_are_delivered()
     {
         var cursor = New(10);
         Assert.Equal(2, cursor.Accept(Response(12, Put("/a", "1", 12), Put("/b", "2", 12))).Count);
@@ -26,7 +26,7 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
-    public void What_was_delivered_before_is_dropped()
+    public void Duplicate_events_are_dropped()
     {
         var cursor = New(10);
         cursor.Accept(Response(12, Put("/a", "1", 12)));
@@ -35,7 +35,7 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
-    public void Progress_moves_the_cursor_and_never_back()
+    public void A_progress_notification_only_moves_the_cursor_forward()
     {
         var cursor = New(10);
         Assert.Empty(cursor.Accept(Response(20)));
@@ -45,7 +45,7 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
-    public void The_answer_to_the_creation_is_no_progress()
+    public void The_creation_response_does_not_advance_the_cursor()
     {
         var cursor = New(10);
         var created = Response(20);
@@ -55,7 +55,7 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
-    public void A_compaction_is_a_gap_and_the_watch_goes_on_behind_it()
+    public void A_compaction_is_reported_as_a_gap_and_the_watch_continues_after_it()
     {
         var cursor = New(10);
         Assert.Equal(
@@ -70,7 +70,7 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
-    public void A_first_stream_starts_where_it_was_told_and_a_resumed_one_a_revision_early()
+    public void A_resumed_stream_starts_one_revision_earlier_than_a_new_one()
     {
         var cursor = New(10);
         Assert.Equal(10, cursor.StartRevision);

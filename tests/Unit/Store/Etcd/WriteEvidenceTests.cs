@@ -3,7 +3,7 @@ using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Etcd;
 
-/// <summary>What the keys say about a write whose answer was lost.</summary>
+/// <summary>Infers the outcome of a write from its keys when the response was lost.</summary>
 public sealed class WriteEvidenceTests
 {
     private const long Own = 77;
@@ -16,7 +16,7 @@ public sealed class WriteEvidenceTests
         Assert.Equal(WriteVerdict.NotDone, Judge(new StoreOperation.Put("k", "new"), Old, Old));
 
     [Fact]
-    public void One_write_with_our_value_is_ours_or_the_same() =>
+    public void One_write_with_our_value_has_the_same_effect() =>
         Assert.Equal(WriteVerdict.SameEffect, Judge(new StoreOperation.Put("k", "new"), Old, new("new", 5, 9, 2, 0)));
 
     [Fact]
@@ -28,11 +28,11 @@ public sealed class WriteEvidenceTests
         Assert.Equal(WriteVerdict.NotDone, Judge(new StoreOperation.Put("k", "new", new Lease(Own)), Absent, new("new", 9, 9, 1, 78)));
 
     [Fact]
-    public void Our_value_under_a_lease_of_another_process_proves_nothing() =>
+    public void Our_value_under_a_lease_of_another_process_proves_only_the_same_effect() =>
         Assert.Equal(WriteVerdict.SameEffect, Judge(new StoreOperation.Put("k", "new", new Lease(78)), Absent, new("new", 9, 9, 1, 78)));
 
     [Fact]
-    public void One_write_with_another_value_is_somebody_elses() =>
+    public void One_write_with_another_value_is_not_ours() =>
         Assert.Equal(WriteVerdict.NotDone, Judge(new StoreOperation.Put("k", "new"), Old, new("theirs", 5, 9, 2, 0)));
 
     [Fact]
@@ -40,11 +40,11 @@ public sealed class WriteEvidenceTests
         Assert.Equal(WriteVerdict.Unknown, Judge(new StoreOperation.Put("k", "new"), Old, new("theirs", 5, 10, 3, 0)));
 
     [Fact]
-    public void A_key_deleted_and_made_again_may_hide_ours() =>
+    public void A_recreated_key_leaves_the_outcome_of_a_put_unknown() =>
         Assert.Equal(WriteVerdict.Unknown, Judge(new StoreOperation.Put("k", "new"), Old, new("theirs", 10, 10, 1, 0)));
 
     [Fact]
-    public void A_key_that_is_gone_may_have_been_ours_in_between() =>
+    public void A_deleted_key_leaves_the_outcome_of_a_put_unknown() =>
         Assert.Equal(WriteVerdict.Unknown, Judge(new StoreOperation.Put("k", "new"), Old, Absent));
 
     [Fact]
@@ -52,11 +52,11 @@ public sealed class WriteEvidenceTests
         Assert.Equal(WriteVerdict.NotDone, Judge(new StoreOperation.Delete("k"), Old, new("theirs", 5, 9, 2, 0)));
 
     [Fact]
-    public void A_key_gone_was_deleted_by_us_or_somebody() =>
+    public void A_missing_key_has_the_same_effect_as_our_delete() =>
         Assert.Equal(WriteVerdict.SameEffect, Judge(new StoreOperation.Delete("k"), Old, Absent));
 
     [Fact]
-    public void A_key_made_again_may_have_been_deleted_by_us() =>
+    public void A_recreated_key_leaves_the_outcome_of_a_delete_unknown() =>
         Assert.Equal(WriteVerdict.Unknown, Judge(new StoreOperation.Delete("k"), Old, new("theirs", 10, 10, 1, 0)));
 
     [Fact]
