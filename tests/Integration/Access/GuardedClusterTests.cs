@@ -15,7 +15,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Access;
 
-/// <summary>What somebody who has one thing does not get by it: an operator's certificate, a way to etcd, a way to a port.</summary>
+/// <summary>The limits of an operator's certificate, of access to etcd, and of access to a port.</summary>
 [Trait("Run", "all")]
 [SupportedOSPlatform("linux")]
 public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedLab>
@@ -23,7 +23,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Any_operator_moves_the_primary_and_only_a_named_one_may_lose_commits()
+    public async Task Any_operator_may_fail_over_but_only_a_listed_one_may_allow_data_loss()
     {
         await using var plain = lab.As(lab.People.Scraper);
         var moved = await RunAsync(plain, new FailoverRequest { Target = await lab.StandbyAsync(), Actor = "somebody else" });
@@ -38,7 +38,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         await Poll.UntilAsync("its lease has ended", async () => (await named.PrepareAsync(forced, Token)).Plan.Steps.Count > 0);
         Assert.Equal(Reason.NotPermitted, (await Assert.ThrowsAsync<PgClusterException>(() => RunAsync(plain, forced))).Reason);
 
-        // What the caller's own file says counts for nothing at the agent.
+        // The agent ignores the caller's configuration file.
         await using var bold = lab.As(lab.People.Scraper, mayLoseData: "scraper");
         var refused = await RunAsync(bold, forced);
         Assert.Contains("'scraper'", refused.Error, StringComparison.Ordinal);
@@ -106,7 +106,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     }
 
     [Fact]
-    public async Task Records_in_etcd_bring_no_bad_host_and_no_paths()
+    public async Task Invalid_hosts_and_paths_in_etcd_records_are_ignored()
     {
         var standby = await lab.StandbyAsync();
         var (data, log) = (Path.Combine(lab.Info.Path, "elsewhere"), Path.Combine(lab.Info.Path, ".profile"));
@@ -130,7 +130,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     }
 
     [Fact]
-    public async Task A_password_among_the_arguments_is_warned_of_and_a_password_file_does_in_its_place()
+    public async Task A_password_argument_causes_a_warning_and_a_password_file_does_not()
     {
         var server = $"127.0.0.1:{lab.PortOf(await lab.PrimaryAsync())}";
         var password = File.ReadLines(lab.Config.Postgres.PasswordFile).Select(line => line.Split(':'))
@@ -159,7 +159,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     }
 
     [Fact]
-    public async Task The_etcd_of_such_a_playground_wants_its_certificate()
+    public async Task Etcd_requires_a_client_certificate_in_a_TLS_playground()
     {
         var etcd = lab.Config.Etcd;
 
@@ -175,7 +175,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     }
 
     [Fact]
-    public async Task A_key_that_all_can_read_is_named_by_the_checkup_and_at_a_start()
+    public async Task A_world_readable_key_is_reported_by_the_health_check_and_at_startup()
     {
         var key = lab.Config.Tls.KeyFile;
         Assert.DoesNotContain(await lab.Cluster.CheckAsync(Token), c => c.Name == "PrivateFiles");
@@ -188,7 +188,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     }
 
     [Fact]
-    public async Task More_connections_than_the_leader_has_files_cost_no_lease_and_a_long_message_is_refused()
+    public async Task The_leader_keeps_its_lease_under_too_many_connections_and_refuses_an_oversized_message()
     {
         await lab.StandbyAsync();
         var name = await lab.PrimaryAsync();

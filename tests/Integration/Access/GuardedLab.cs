@@ -6,9 +6,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Access;
 
-/// <summary>
-/// Two nodes under TLS, whose commits wait for nobody, and two operators: "client" may accept the loss of commits, "scraper" may not.
-/// </summary>
+/// <summary>Two asynchronous nodes with TLS, and two operators: "client" may allow data loss, and "scraper" may not.</summary>
 public sealed class GuardedLab : ClusterLab
 {
     public TestCertificates People { get; } = new();
@@ -21,7 +19,7 @@ public sealed class GuardedLab : ClusterLab
 
     protected override Dictionary<string, string> Settings => new() { ["failover.mode"] = "manual" };
 
-    /// <summary>The cluster with the certificate of one of <see cref="People"/>, and perhaps another idea of who may lose data.</summary>
+    /// <summary>Connects with a certificate of <see cref="People"/> and the caller's own list of operators who may lose data.</summary>
     internal ClusterConnection As(GrpcTlsOptions who, string mayLoseData = "client") => ClusterConnection.Open(
         Info.ConfigFile, new Dictionary<string, string>
         {
@@ -32,7 +30,7 @@ public sealed class GuardedLab : ClusterLab
 
     public string LogOf(string process) => File.ReadAllText(Info.Processes.Single(p => p.Name == process).LogFile);
 
-    /// <summary>Until one leads and the other streams from it: its name.</summary>
+    /// <summary>Waits until the standby streams from the leader, and returns its name.</summary>
     public async Task<string> StandbyAsync()
     {
         await WaitUntilLedAsync();

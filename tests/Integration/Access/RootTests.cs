@@ -12,7 +12,7 @@ using PgCluster.Tests.Integration.Postgres;
 
 namespace PgCluster.Tests.Integration.Access;
 
-/// <summary>Root in a directory of the servers' user, where links lead to a directory that is root's alone.</summary>
+/// <summary>Runs as root in a directory of the server user, with symbolic links to a directory that only root may access.</summary>
 [SupportedOSPlatform("linux")]
 public sealed class RootTests : IAsyncDisposable
 {
@@ -37,7 +37,7 @@ public sealed class RootTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_a_configuration_includes_is_copied_only_where_the_user_may_read_it()
+    public async Task An_included_configuration_file_is_copied_only_if_the_server_user_can_read_it()
     {
         var data = (await _lab.CreatePrimaryAsync("pg01", "include_if_exists 'conf.d/secret'")).DataDirectory;
         File.SetUnixFileMode(Path.Combine(data, "pg_hba.conf"), UnixFileMode.UserRead);
@@ -52,7 +52,7 @@ public sealed class RootTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_playground_makes_nothing_where_links_lead()
+    public async Task A_playground_creates_nothing_through_a_symbolic_link()
     {
         var home = new BaseDirectory(_lab.Root, TimeProvider.System);
         var link = Directory.CreateSymbolicLink(Path.Combine(_lab.Root, "demo"), _roots).FullName;
@@ -75,7 +75,7 @@ public sealed class RootTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_poolers_configuration_replaces_no_file_of_roots()
+    public async Task A_pooler_configuration_does_not_replace_a_file_owned_by_root()
     {
         var template = Path.Combine(_lab.Root, "template");
         await File.WriteAllTextAsync(template, "[pgbouncer]\nignore_startup_parameters = extra_float_digits\n", Token);

@@ -8,7 +8,7 @@ using PgCluster.Tests.Integration.Postgres;
 
 namespace PgCluster.Tests.Integration.Access;
 
-/// <summary>Who gets a password: real servers that ask in each way, with the right certificate and with a stranger's.</summary>
+/// <summary>Which servers receive a password, for each authentication method and for trusted and untrusted certificates.</summary>
 public sealed class ServerProofTests : IAsyncDisposable
 {
     private readonly PostgresLab _lab = new();
@@ -25,7 +25,7 @@ public sealed class ServerProofTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_server_elsewhere_gets_a_login_only_in_the_ways_that_are_allowed()
+    public async Task A_login_to_a_remote_server_uses_only_the_allowed_authentication_methods()
     {
         var options = await StartAsync("host all plain all password\nhost all scram all scram-sha-256\n");
         await PostgresLab.QueryAsync(
@@ -101,7 +101,7 @@ public sealed class ServerProofTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_console_with_a_CA_gets_its_password_only_with_a_certificate_of_that()
+    public async Task The_console_password_is_sent_only_to_a_pooler_certified_by_the_configured_CA()
     {
         await using var postgres = new PostgresInstance();
         await postgres.InitializeAsync();

@@ -19,11 +19,11 @@ public sealed class LostPoolerHostTests
     public Task Drivers_write_again_after_a_power_cut_of_their_first_host()
     {
         DriverWaits.SkipUnlessInstalled();
-        return HubTest.RunAsync(typeof(LostPoolerHostTests), nameof(On_the_network_of_the_hosts));
+        return HubTest.RunAsync(typeof(LostPoolerHostTests), nameof(Helper_that_cuts_the_power_of_the_first_pooler_host));
     }
 
     [Fact(Explicit = true)]
-    public async Task On_the_network_of_the_hosts()
+    public async Task Helper_that_cuts_the_power_of_the_first_pooler_host()
     {
         await using var cluster = new HostCluster(
             HubTest.OpenNetwork(), EtcdLayout.Shared, new HostedClusterOptions { KeptLogs = TestResults.Logs });

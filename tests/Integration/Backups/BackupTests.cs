@@ -233,7 +233,7 @@ public sealed class BackupTests(BackupLab lab) : IClassFixture<BackupLab>
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task The_writes_that_a_failover_gave_up_are_found_with_the_backup()
+    public async Task The_writes_that_a_failover_discarded_are_found_with_the_backup()
     {
         await lab.WriteAsync(
             "CREATE TABLE lost AS SELECT id, 'old' AS note FROM generate_series(1, 9000) id; ALTER TABLE lost ADD PRIMARY KEY (id)");

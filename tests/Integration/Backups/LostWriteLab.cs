@@ -65,7 +65,7 @@ internal sealed class LostWriteLab(string? binaries = null) : IAsyncDisposable
         await _lab[standby].Replication.PromoteAsync(Token);
     }
 
-    /// <summary>Kills a former primary and makes it a standby. Returns the directory of the kept files.</summary>
+    /// <summary>Kills a former primary and rejoins it as a standby. Returns the directory of the kept files.</summary>
     internal async Task<string?> RejoinAsync(
         bool reinitialize = false, bool keepCopy = false, long limit = 1L << 30, string node = "pg01", string upstream = "pg02")
     {

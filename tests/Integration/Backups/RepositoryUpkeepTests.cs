@@ -69,7 +69,7 @@ public sealed class RepositoryUpkeepTests
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task A_second_repository_gets_every_backup_and_files_that_cannot_be_right_end_a_range()
+    public async Task A_second_repository_gets_every_backup_and_damaged_files_fail_the_WAL_check()
     {
         await using var lab = await StartAsync([], nodes: 1);
         var (first, second) = (await lab.BackUpAsync(), lab.NewDirectory("second"));

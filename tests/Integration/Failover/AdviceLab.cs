@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A cluster whose agents say what they would do and leave it to a person.</summary>
+/// <summary>A cluster whose agents only recommend a failover.</summary>
 public sealed class AdviceLab : ClusterLab
 {
     protected override Dictionary<string, string> Settings =>

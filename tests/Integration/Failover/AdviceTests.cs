@@ -11,7 +11,7 @@ public sealed class AdviceTests(AdviceLab lab) : IClassFixture<AdviceLab>
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task What_would_be_done_is_in_the_history_and_nothing_is_done()
+    public async Task Advice_mode_records_a_failover_in_the_history_without_performing_it()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -36,7 +36,7 @@ public sealed class AdviceTests(AdviceLab lab) : IClassFixture<AdviceLab>
     }
 
     [Fact]
-    public async Task A_primary_that_crashed_is_started_again_in_place_and_the_history_says_so()
+    public async Task A_crashed_primary_is_restarted_in_place_and_the_restart_is_recorded()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();

@@ -7,8 +7,8 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>
-/// A node has one agent: the next one at its place goes on with the server, and with the leadership, that it finds, and one at another
-/// place does nothing.
+/// A node has one agent. A successor at the same location adopts the server and the leadership, and an agent at another location does
+/// nothing.
 /// </summary>
 [Trait("Run", "all")]
 public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLeaseLab>
@@ -38,7 +38,7 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
     }
 
     [Fact]
-    public async Task A_second_agent_of_a_node_does_nothing_and_says_why()
+    public async Task A_second_agent_for_a_node_changes_nothing_and_logs_the_reason()
     {
         await lab.WaitUntilSoundAsync();
         var node = lab.Config.Nodes[1];
@@ -75,7 +75,7 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
     }
 
     [Fact]
-    public async Task An_agent_is_not_taken_for_that_of_another_node()
+    public async Task An_agent_at_the_address_of_another_node_is_reported_as_unreachable()
     {
         await lab.WaitUntilSoundAsync();
         var (one, other) = (lab.Config.Nodes[1], lab.Config.Nodes[2]);
@@ -92,7 +92,7 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
     }
 
     [Fact]
-    public async Task A_server_that_is_elsewhere_for_its_agent_is_found_by_the_checkup()
+    public async Task The_health_check_reports_a_server_address_that_differs_from_that_of_its_agent()
     {
         await lab.WaitUntilSoundAsync();
         Assert.DoesNotContain(await lab.Cluster.CheckAsync(Token), c => c.Name == "NodeAddress");
@@ -108,7 +108,7 @@ public sealed class AgentIdentityTests(LongLeaseLab lab) : IClassFixture<LongLea
             (check.Status, check.Evidence));
     }
 
-    /// <summary>The cluster's configuration with other texts in it.</summary>
+    /// <summary>Writes a copy of the configuration with these replacements.</summary>
     private async Task<string> WriteConfigAsync(params (string Old, string New)[] changes)
     {
         var text = await File.ReadAllTextAsync(lab.Info.ConfigFile, Token);

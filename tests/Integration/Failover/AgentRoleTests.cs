@@ -14,7 +14,7 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task The_documented_role_moves_the_primary_and_brings_nodes_back()
+    public async Task The_documented_role_suffices_for_failovers_and_repairs()
     {
         await lab.WaitUntilSoundAsync();
         await lab.AskAsync(await lab.PrimaryAsync(), Statements()
@@ -35,7 +35,7 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
             await cluster.CheckAsync(Token),
             c => c.Name is "AgentRights" or "ServerSettings" || c is { Name: "ConfigurationFiles", Status: not CheckStatus.Passed });
 
-        // The way back to a node that has been on another timeline is where rights are missed.
+        // Missing privileges show when a node rejoins from another timeline.
         foreach (var method in new[] { RepairMethod.Rewind, RepairMethod.Clone })
         {
             var failover = new FailoverRequest { Actor = "it@here" };

@@ -16,7 +16,7 @@ public sealed class ArchiveLab : ClusterLab
 
     internal IEnumerable<string> Names => Config.Nodes.Select(node => node.Name);
 
-    /// <summary>Until the cluster is sound and has archived all it has written; returns the primary.</summary>
+    /// <summary>Waits until the cluster is healthy and has archived all its WAL. Returns the primary.</summary>
     internal async Task<string> ReadyAsync()
     {
         Archive.Release();

@@ -14,7 +14,7 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
     [Trait("Run", "all")]
     [Trait("Guarantee", "availability")]
     [Trait("Guarantee", "lost-standby")]
-    public async Task A_lost_synchronous_standby_is_replaced_and_without_any_commits_go_on()
+    public async Task A_lost_synchronous_standby_is_replaced_and_commits_continue_when_none_is_left()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -49,7 +49,7 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
     }
 
     [Fact]
-    public async Task A_planned_failover_leads_to_one_with_a_list_of_its_own_from_the_first_commit_on()
+    public async Task After_a_planned_failover_the_new_primary_has_its_own_list_from_the_first_commit()
     {
         await lab.WaitUntilSoundAsync();
         await using var meter = await lab.StartWritersAsync(16);
@@ -60,7 +60,7 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
 
             var next = (await lab.FailOverAsync(new FailoverRequest())).NewPrimary!;
 
-            // The one that is neither: the old primary has yet to come back, and nobody waits for that.
+            // The third node is listed, so that commits do not wait for the old primary to rejoin.
             var third = lab.Config.Nodes.Select(n => n.Name).Single(n => n != old && n != next);
             Assert.Equal($"FIRST 1 (\"{third}\")", (await lab.ListOfAsync(next)).Text);
             Assert.Equal(next, (await lab.RecordedAsync())!.Primary);
@@ -76,7 +76,7 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Where_nobody_has_every_commit_nobody_takes_over_and_the_history_says_so_once()
+    public async Task An_election_in_which_no_standby_has_every_commit_fails_and_is_recorded_once()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -109,7 +109,7 @@ public sealed class AvailabilityTests(AvailabilityLab lab)
     [Fact]
     [Trait("Run", "all")]
     [Trait("Guarantee", "availability")]
-    public async Task A_killed_primary_is_replaced_by_one_with_a_list_of_its_own()
+    public async Task The_successor_of_a_killed_primary_has_its_own_synchronous_list()
     {
         await lab.WaitUntilSoundAsync();
         var old = await lab.PrimaryAsync();

@@ -17,7 +17,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
 
     [Fact]
     [Trait("Guarantee", "reverted-disk")]
-    public async Task A_primary_that_returns_with_less_wal_than_is_on_record_does_not_lead()
+    public async Task A_primary_that_returns_with_less_WAL_than_recorded_does_not_become_the_leader()
     {
         var nodes = await RollPrimaryBackAsync("recorded");
         var history = await lab.Cluster.GetHistoryAsync(Token);
@@ -31,7 +31,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task A_primary_that_returns_with_less_wal_than_a_standby_does_not_lead()
+    public async Task A_primary_that_returns_with_less_WAL_than_a_standby_does_not_become_the_leader()
     {
         var nodes = await RollPrimaryBackAsync("unrecorded");
 
@@ -60,7 +60,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         var nodes = await RollPrimaryBackAsync("started");
         var history = await lab.Cluster.GetHistoryAsync(Token);
 
-        // The guard has outlived this power cut; on a real host nothing would have written the file.
+        // The software watchdog has outlived this power cut; on a real host nothing would have written the file.
         File.Delete(Path.Combine(lab.DataOf(nodes[0]), "standby.signal"));
         await lab.StartByHandAsync(nodes[0]);
         await lab.PowerOnAsync(nodes[0]);
@@ -72,7 +72,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
 
     [Fact]
     [Trait("Guarantee", "etcd-restore")]
-    public async Task After_a_restore_of_etcd_the_node_with_the_most_wal_leads_and_the_poolers_follow()
+    public async Task After_a_restore_of_etcd_the_node_with_the_most_WAL_is_the_leader_and_the_poolers_follow()
     {
         var first = (await lab.SettledNodesAsync())[0];
         var snapshot = Path.Combine(lab.Info.Path, "etcd.snapshot");
@@ -99,7 +99,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
     }
 
     [Fact]
-    public async Task After_etcd_has_lost_its_data_a_former_primary_does_not_lead()
+    public async Task After_etcd_has_lost_its_data_a_former_primary_does_not_become_the_leader()
     {
         var former = (await lab.SettledNodesAsync())[0];
         await lab.PowerOffAsync(former);

@@ -16,10 +16,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>
-/// A real cluster, of three nodes unless said otherwise, with agents, proxies, poolers and etcd for the tests of one class, and what those
-/// need to disturb it.
-/// </summary>
+/// <summary>A real cluster with agents, proxies, poolers and etcd, and helpers that inject faults. It has three nodes by default.</summary>
 public class ClusterLab : IAsyncLifetime
 {
     private readonly string _name = "it-" + Guid.NewGuid().ToString("N")[..8];
@@ -30,7 +27,6 @@ public class ClusterLab : IAsyncLifetime
     /// <summary>The options that differ from those of a new cluster. A lab that has any states the reason.</summary>
     protected virtual Dictionary<string, string> Settings => [];
 
-    /// <summary>How many servers it has.</summary>
     protected virtual int Nodes => 3;
 
     /// <summary>False when commits wait for no standby.</summary>
@@ -59,7 +55,7 @@ public class ClusterLab : IAsyncLifetime
 
     internal ClusterConfig Config => Loaded.Config;
 
-    /// <summary>Whom the cluster's processes and files belong to; null for whoever runs the tests.</summary>
+    /// <summary>The owner of the cluster's processes and files; null for the current user.</summary>
     internal static OsAccount? Account { get; } = OsAccount.IsRoot ? OsAccount.Find("postgres") : null;
 
     public static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -115,7 +111,7 @@ public class ClusterLab : IAsyncLifetime
         await _manager.RemoveAsync(_name, null, CancellationToken.None);
     }
 
-    /// <summary>Throws the cluster away and makes another one with the same settings.</summary>
+    /// <summary>Replaces the cluster with a new one that has the same settings.</summary>
     internal async Task RenewAsync()
     {
         await DisposeAsync();
@@ -124,13 +120,13 @@ public class ClusterLab : IAsyncLifetime
         await InitializeAsync();
     }
 
-    /// <summary>The process of that name as it runs now, one that was started again included.</summary>
+    /// <summary>The current process of that name, also after a restart.</summary>
     internal ProcessIdentity Process(string name) => FindProcess(name) ?? throw new InvalidOperationException($"{name} does not run");
 
     internal ProcessIdentity? FindProcess(string name) =>
         ProcessIdentity.Find(_pids.TryGetValue(name, out var again) ? again : Info.Processes.Single(p => p.Name == name).Pid);
 
-    /// <summary>kill -9, and it is gone when this returns.</summary>
+    /// <summary>Sends SIGKILL and waits for the exit.</summary>
     public async Task KillAsync(string name)
     {
         var process = Process(name);
@@ -157,10 +153,10 @@ public class ClusterLab : IAsyncLifetime
         _pids[name] = process.Id;
     }
 
-    /// <summary>Says which process an agent or a proxy is now, where another than the last one started is.</summary>
+    /// <summary>Records a daemon's active process when that is not the last one started.</summary>
     internal void Runs(string name, ProcessIdentity process) => _pids[name] = process.Pid;
 
-    /// <summary>Starts the agent of a node that the playground was not made with; it goes with the playground.</summary>
+    /// <summary>Starts the agent of an additional node. It is removed with the playground.</summary>
     public async Task StartAgentOfAsync(string node)
     {
         var command = _commands["agent-pg01"];
@@ -171,7 +167,7 @@ public class ClusterLab : IAsyncLifetime
         _pids["agent-" + node] = process.Id;
     }
 
-    /// <summary>Starts one more agent, of a node that may have one, by another configuration. Whoever calls ends it.</summary>
+    /// <summary>Starts an extra agent for a node with another configuration. The caller must stop it.</summary>
     internal async Task<ProcessIdentity> StartAgentByAsync(string node, string configFile, string logFile)
     {
         var command = _commands["agent-" + node];
@@ -183,17 +179,13 @@ public class ClusterLab : IAsyncLifetime
     /// <summary>The program that the cluster's daemons begin with.</summary>
     protected virtual Task<string> FindAgentAsync() => Task.FromResult(TestAgent.Path);
 
-    /// <summary>What makes the playground.</summary>
     private protected virtual PlaygroundManager MakeManager() => new();
 
     /// <summary>The postmaster of a node as its data directory says.</summary>
     internal ProcessIdentity Postmaster(string node) => ProcessIdentity.Find(int.Parse(
         File.ReadLines(Path.Combine(Info.Path, node, "data", "postmaster.pid")).First(), CultureInfo.InvariantCulture))!.Value;
 
-    /// <summary>
-    /// Ends a node's PostgreSQL: by a kill, or as its administrator would. It is gone when this returns; it may be gone already, where its
-    /// guard was quicker.
-    /// </summary>
+    /// <summary>Signals a node's postmaster and waits for its exit. The software watchdog may have killed it already.</summary>
     internal async Task EndPostmasterAsync(string node, UnixSignal signal)
     {
         if (DataDirectoryProcesses.FindPostmaster(Path.Combine(Info.Path, node, "data")) is { } postmaster)
@@ -205,7 +197,7 @@ public class ClusterLab : IAsyncLifetime
 
     public async Task<string> PrimaryAsync() => (await Cluster.GetClusterAsync(Token)).Primary ?? "nobody";
 
-    /// <summary>Until one node is the primary and all others stream from it, no pooler is paused and nobody holds the lock.</summary>
+    /// <summary>Waits until all standbys stream from one primary, no pooler is paused, and the cluster lock is free.</summary>
     public async Task WaitUntilSoundAsync(TimeSpan? budget = null)
     {
         var last = "";
@@ -240,8 +232,8 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>
-    /// Until a leader beats, and has not stopped at the next beats: what the store knows of one that has just died, or has to stop because
-    /// it could not renew its lease, looks sound for as long as nobody else has said anything.
+    /// Waits for several heartbeats of the same leader. A leader that has just died or failed to renew its lease still appears healthy in
+    /// etcd.
     /// </summary>
     public async Task WaitUntilLedAsync()
     {
@@ -268,19 +260,14 @@ public class ClusterLab : IAsyncLifetime
             TimeSpan.FromMinutes(3));
     }
 
-    /// <summary>
-    /// Until a leader that lives leads a cluster that is sound: after a disturbance that what is on record may not show yet.
-    /// </summary>
+    /// <summary>Waits for a live leader and a healthy cluster. Use it after a fault that etcd may not show yet.</summary>
     public async Task WaitUntilLedAndSoundAsync()
     {
         await WaitUntilLedAsync();
         await WaitUntilSoundAsync();
     }
 
-    /// <summary>
-    /// Writers that commit as an application does, through its pooler. They rest between commits: what is under test needs the processors
-    /// as well.
-    /// </summary>
+    /// <summary>Starts writers that commit through a pooler. They sleep between commits to leave processor time for the cluster.</summary>
     internal Task<WriteGapMeter> StartWritersAsync(int writers) => StartWritersAsync(Info.ClientUri, writers);
 
     internal static Task<WriteGapMeter> StartWritersAsync(string uri, int writers) =>
@@ -307,17 +294,16 @@ public class ClusterLab : IAsyncLifetime
             + "Server Compatibility Mode=NoTypeLoading;Timeout=30;Command Timeout=60;Application Name=it";
     }
 
-    /// <summary>The port of a node's PostgreSQL.</summary>
     public int PortOf(string node) => Config.Nodes.Single(n => n.Name == node).Port;
 
     /// <summary>The command line as a process of its own.</summary>
     public Process StartCommandLine(params string[] arguments) => Start([.. CommandLine, .. arguments]);
 
-    /// <summary>The same with another program than the one that was built.</summary>
+    /// <summary>Starts the command line of another build.</summary>
     public Process StartCommandLineOf(string program, params string[] arguments) =>
         Start([program, "--config-file", Info.ConfigFile, .. arguments]);
 
-    /// <summary>The same, deaf to SIGHUP from the start.</summary>
+    /// <summary>Starts the command line with SIGHUP ignored.</summary>
     public Process StartWithNohup(params string[] arguments) => Start(["nohup", .. CommandLine, .. arguments]);
 
     private string[] CommandLine => [TestAgent.Path, "--config-file", Info.ConfigFile];
@@ -371,7 +357,7 @@ public class ClusterLab : IAsyncLifetime
 
     /// <summary>
     /// A new agent refuses to vote for leader.ttl, so a test that expects no election could not fail during that time. The tests of a lab
-    /// whose lease exceeds the polling budget run within it.
+    /// whose lease exceeds the polling timeout run within it.
     /// </summary>
     private Task WaitUntilAgentsMayVoteAsync() => Config.Leader.Ttl >= Poll.Budget ? Task.CompletedTask : Poll.UntilAsync(
         "every agent may vote", async () => (await Store.GetReportsAsync(Token)).All(report => report.IsPromised != true));

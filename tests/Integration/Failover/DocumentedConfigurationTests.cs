@@ -55,7 +55,7 @@ public sealed class DocumentedConfigurationTests
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task An_etcd_user_with_rights_to_the_namespace_alone_suffices_for_an_automatic_failover()
+    public async Task An_etcd_user_limited_to_the_namespace_suffices_for_an_automatic_failover()
     {
         const string password = "etcd-secret";
         var passwordFile = Path.GetTempFileName();

@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>leader.failsafe: without etcd the leader goes on while every other agent vouches for it, and not longer.</summary>
+/// <summary>leader.failsafe: without etcd, the leader continues only while every other agent confirms it.</summary>
 [Trait("Run", "all")]
 [Trait("Lease", "short")]
 public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
@@ -16,7 +16,7 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
 
     [Fact]
     [Trait("Guarantee", "etcd-outage")]
-    public async Task A_lost_store_stops_no_write_while_all_agents_answer()
+    public async Task An_etcd_outage_stops_no_write_while_all_agents_respond()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -41,7 +41,7 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
     }
 
     [Fact]
-    public async Task An_upgrade_of_its_agent_waits_for_the_store_and_the_leader_goes_on()
+    public async Task An_upgrade_of_the_leader_agent_waits_for_etcd_and_the_primary_keeps_running()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -68,7 +68,7 @@ public sealed class FailsafeTests(FailsafeLab lab) : IClassFixture<FailsafeLab>
 
     [Fact]
     [Trait("Guarantee", "etcd-outage")]
-    public async Task Without_the_word_of_one_agent_the_leader_stops_in_time_and_serves_reads()
+    public async Task Without_the_confirmation_of_one_agent_the_leader_steps_down_in_time_and_serves_reads()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();

@@ -11,7 +11,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>The real peers, of which one call fails, once or for good: after it was carried out, or instead of it.</summary>
+/// <summary>Wraps the real peers and fails one call, once or always, before or after it is executed.</summary>
 internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carriedOut, bool forGood = false) : IClusterPeers
 {
     private int _failed;

@@ -6,14 +6,14 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>Where no node takes over by itself, a person sees to it.</summary>
+/// <summary>Forced failovers in a cluster without automatic failover.</summary>
 [Trait("Lease", "short")]
 public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_primary_that_is_gone_is_replaced_by_force_without_losing_a_commit_and_does_not_come_back_as_a_second_one()
+    public async Task A_forced_failover_loses_no_commit_and_the_old_primary_returns_as_a_standby()
     {
         await lab.WaitUntilSoundAsync();
         var old = await lab.PrimaryAsync();
@@ -35,7 +35,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
             "its lease has ended",
             async () => (await RefusalAsync(new FailoverRequest { Force = true }))?.Reason != Reason.OldPrimaryStillRunning);
 
-        // Under its agent's dead hand its pooler cannot be paused; Force goes on without it.
+        // The pooler of the lost agent cannot be paused. Force continues without it.
         var request = new FailoverRequest { Force = true, Why = "host gone", Actor = "it" };
         var operation = await lab.Cluster.PrepareAsync(request, Token);
         var report = await operation.RunAsync(null, Token);
@@ -48,7 +48,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
 
-        // Its log may hold what nobody else has: that is taken back, and it follows.
+        // The old primary may have WAL that no other node has. It is rewound and becomes a standby.
         await lab.StartAgainAsync("agent-" + old);
         await lab.WaitUntilSoundAsync();
         Assert.Equal(report.NewPrimary, await lab.PrimaryAsync());
@@ -57,7 +57,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Neither_a_lost_proxy_nor_a_transaction_that_waits_for_the_lost_primary_prevents_it()
+    public async Task Neither_a_lost_proxy_nor_a_hung_transaction_prevents_a_forced_failover()
     {
         await lab.WaitUntilLedAndSoundAsync();
         var old = await lab.PrimaryAsync();
@@ -92,7 +92,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Standbys_go_on_serving_reads_while_the_primary_is_gone_and_etcd_too()
+    public async Task Standbys_keep_serving_reads_while_the_primary_and_etcd_are_down()
     {
         await lab.WaitUntilLedAndSoundAsync();
         var old = await lab.PrimaryAsync();
@@ -100,7 +100,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
         await lab.WriteThroughAsync("app");
         var written = Lsn.Parse((await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == old).Lsn!);
 
-        // Only its agent is silent: the standbys stream, and nobody says where the primary writes.
+        // Only the agent is down. The standbys stream, but the primary's WAL position is not reported.
         await lab.KillAsync("agent-" + old);
         await UntilReadAsync("its agent is silent");
 
@@ -122,7 +122,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
             await UntilReadAsync("etcd is gone too");
             await UntilReplicaAsync(standbys[0], "", 200);
 
-            // Neither etcd nor the old primary's agent tells it that nobody writes.
+            // Neither etcd nor the old primary's agent can confirm that there are no writes.
             await UntilReplicaAsync(standbys[0], "?lag=16MB", 503);
         }
         finally
@@ -140,7 +140,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
                 new ReadRequest(), new ReadRequest { PastLsn = written }, new ReadRequest { MaxLag = TimeSpan.FromMinutes(10) }
             })
             {
-                // A look that fails on a busy machine is no verdict.
+                // A probe may fail on a busy machine, so it is retried.
                 PgClusterException? last = null;
                 await Poll.UntilAsync($"a standby serves {request} while {when}", async () =>
                 {

@@ -12,7 +12,7 @@ public sealed class FullStoreTests(FastLeaderLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task The_primary_goes_on_and_everybody_who_asks_is_told()
+    public async Task A_full_etcd_is_reported_and_the_primary_keeps_running()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();

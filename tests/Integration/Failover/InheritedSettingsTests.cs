@@ -3,10 +3,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>
-/// A cluster whose servers have settings of an earlier restore, and defaults that were meant for applications, does all that another one
-/// does.
-/// </summary>
+/// <summary>Failovers on servers with settings from an earlier restore and with defaults meant for applications.</summary>
 [Collection<FastLeaderCluster>]
 [Trait("Run", "all")]
 public sealed class InheritedSettingsTests(FastLeaderLab lab)
@@ -22,7 +19,7 @@ public sealed class InheritedSettingsTests(FastLeaderLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task It_moves_its_primary_and_replaces_one_that_is_gone()
+    public async Task Planned_and_automatic_failovers_succeed_despite_inherited_settings()
     {
         await lab.WaitUntilSoundAsync();
         try

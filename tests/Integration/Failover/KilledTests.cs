@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>
-/// Whatever dies in the middle: clients are let through within the expiry, there is one primary, nothing acknowledged is lost.
+/// After a kill during a failover, clients resume within the expiry, one primary remains, and no acknowledged commit is lost.
 /// </summary>
 [Collection<PlainCluster>]
 public sealed class KilledTests(ClusterLab lab)
@@ -33,7 +33,7 @@ public sealed class KilledTests(ClusterLab lab)
     [InlineData("repoint")]
     [InlineData("resume", Traits = ["Run", "all"])]
     [InlineData("follow", Traits = ["Run", "all"])]
-    public async Task A_client_killed_at_a_step_leaves_pools_running_and_the_cluster_in_one_piece(string step)
+    public async Task A_client_killed_at_a_step_leaves_the_poolers_active_and_the_cluster_healthy(string step)
     {
         await lab.WaitUntilSoundAsync();
         await using var meter = await lab.StartWritersAsync(4);
@@ -110,7 +110,7 @@ public sealed class KilledTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task A_pause_nobody_ends_ends_by_itself()
+    public async Task A_pause_that_is_not_resumed_expires()
     {
         await lab.WaitUntilSoundAsync();
         var clock = Stopwatch.StartNew();
@@ -140,7 +140,7 @@ public sealed class KilledTests(ClusterLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Etcd_that_stops_in_the_middle_leaves_one_primary_and_running_pools()
+    public async Task An_etcd_outage_during_a_failover_leaves_one_primary_and_active_poolers()
     {
         await lab.WaitUntilSoundAsync();
         var etcd = lab.Process(lab.Info.Processes.Single(p => p.Name.StartsWith("etcd", StringComparison.Ordinal)).Name);
@@ -164,8 +164,8 @@ public sealed class KilledTests(ClusterLab lab)
             etcd.Signal(UnixSignal.Continue);
         }
 
-        // Without its store the old primary stops before its lease ends, and what the store last heard of it may look sound for a moment
-        // more; whoever leads afterwards, one does.
+        // Without etcd, the old primary stops before its lease expires, but its last report may briefly appear healthy. Any node may be the
+        // next leader.
         await lab.WaitUntilLedAndSoundAsync();
         await lab.WriteThroughAsync("app");
     }

@@ -40,7 +40,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
         {
             foreach (var crash in new[] { false, true, false })
             {
-                // The consumer had the slot before anybody could mark it.
+                // The consumer acquired the slot before it could be marked.
                 await Poll.UntilAsync(
                     "every standby has a copy of the slot", async () => (await CheckAsync("LogicalSlots")).Status == CheckStatus.Passed,
                     ToCopy);
@@ -80,7 +80,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
     }
 
     [Fact]
-    public async Task What_does_not_go_along_is_named_before_and_nothing_of_it_stays_on_the_old_primary()
+    public async Task The_plan_reports_unlogged_tables_and_lost_slots_and_the_old_primary_drops_those_slots()
     {
         await MakeLogicalAsync();
         await ExecuteAsync("CREATE UNLOGGED TABLE it_carts AS SELECT 1 AS i");
@@ -138,7 +138,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
 
     private async Task<PreflightCheck> CheckAsync(string name)
     {
-        // A standby that has yet to write wal_level waits for a restart; who administers the cluster is told so.
+        // A standby whose wal_level is pending needs a restart, which is reported to the operator.
         await RestartPendingAsync();
         return (await lab.Cluster.CheckAsync(Token)).Single(c => c.Name == name);
     }
@@ -155,7 +155,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
 
     private System.Diagnostics.Process StartConsumer(out string output)
     {
-        // It connects anew by itself, to whichever server accepts writes.
+        // The consumer reconnects automatically to the server that accepts writes.
         var nodes = lab.Config.Nodes;
         output = Path.Combine(Path.GetTempPath(), $"it-{Guid.NewGuid():n}.changes");
         var where =

@@ -8,15 +8,15 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>
-/// Three hosts, each with PostgreSQL, its agent and a member of etcd, one of which is cut off without a word: the cluster of the fault
-/// suite, as it is made of namespaces.
+/// Three namespace hosts of the fault suite, each with PostgreSQL, an agent and an etcd member. One is disconnected silently.
 /// </summary>
 [Trait("Run", "all")]
 [Trait("Lease", "short")]
 public sealed class LostHostTests
 {
-    // Votes and a promotion on a machine that may have more to do; what waits for a lost connection waits for minutes.
     private static readonly TimeSpan Lease = NewClusterDefaults.Leader.StandbyLease;
+
+    // Allows for an election and a promotion on a busy machine. A wait on a lost connection would take minutes.
     private static readonly TimeSpan Moment = TimeSpan.FromSeconds(30);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -24,10 +24,10 @@ public sealed class LostHostTests
     [Fact]
     [Trait("Guarantee", "lost-host")]
     public Task A_primary_whose_host_is_cut_off_silently_is_fenced_and_replaced_and_comes_back() =>
-        HubTest.RunAsync(typeof(LostHostTests), nameof(On_the_network_of_the_hosts));
+        HubTest.RunAsync(typeof(LostHostTests), nameof(Helper_that_disconnects_the_host_of_the_primary));
 
     [Fact(Explicit = true)]
-    public async Task On_the_network_of_the_hosts()
+    public async Task Helper_that_disconnects_the_host_of_the_primary()
     {
         var options = new HostedClusterOptions { KeptLogs = TestResults.Logs };
         var network = HubTest.OpenNetwork();
@@ -35,7 +35,7 @@ public sealed class LostHostTests
         await cluster.StartAsync(Token);
         var old = await UntilHealthyAsync(cluster);
 
-        // The worst case: etcd elects a leader of its own then, and starts every lease anew.
+        // The worst case, because etcd then elects a new leader and restarts every lease.
         await EtcdLeader.MoveToAsync(cluster.EtcdHosts, cluster.Host(old), Token);
         await using var meter = await ClusterLab.StartWritersAsync(cluster.ClientUri, 2);
         var (postmaster, clock) = (cluster.Postmaster(old), Stopwatch.StartNew());
@@ -60,10 +60,10 @@ public sealed class LostHostTests
     [Fact]
     [Trait("Guarantee", "cut-from-standbys")]
     public Task A_primary_that_reaches_etcd_and_its_clients_but_no_standby_is_replaced() =>
-        HubTest.RunAsync(typeof(LostHostTests), nameof(On_a_network_with_separate_etcd_hosts));
+        HubTest.RunAsync(typeof(LostHostTests), nameof(Helper_that_disconnects_the_primary_from_its_standbys));
 
     [Fact(Explicit = true)]
-    public async Task On_a_network_with_separate_etcd_hosts()
+    public async Task Helper_that_disconnects_the_primary_from_its_standbys()
     {
         var network = HubTest.OpenNetwork();
         await using var cluster = new HostCluster(network, EtcdLayout.Own, new() { KeptLogs = TestResults.Logs });

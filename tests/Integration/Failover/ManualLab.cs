@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A cluster in which no node takes over by itself.</summary>
+/// <summary>A cluster without automatic failover.</summary>
 public sealed class ManualLab : ClusterLab
 {
     protected override Dictionary<string, string> Settings =>

@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>What happens to the hosts and disks of a lab, and the rows by which a test tells what that has cost.</summary>
+/// <summary>Host and disk faults, and test rows that reveal data loss.</summary>
 internal static class NodeFaults
 {
     private static CancellationToken Token => ClusterLab.Token;
@@ -153,7 +153,7 @@ internal static class NodeFaults
         return next!;
     }
 
-    /// <summary>Waits for an entry of the history that was made after <paramref name="before"/> was read.</summary>
+    /// <summary>Waits for an entry of the history that was written after <paramref name="before"/> was read.</summary>
     public static Task UntilRecordedAsync(this ClusterLab lab, IReadOnlyList<OperationReport> before, string kind, string text) =>
         Poll.UntilAsync($"the history has an entry '{kind}' with '{text}'", async () => (await lab.Cluster.GetHistoryAsync(Token))
             .Any(r => r.Kind == kind && before.All(old => old.Id != r.Id)

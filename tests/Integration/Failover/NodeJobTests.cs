@@ -52,7 +52,7 @@ public sealed class NodeJobTests(ManualListLab lab) : IClassFixture<ManualListLa
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task A_base_backup_whose_upstream_no_longer_leads_is_replaced_by_one_of_the_new_leader()
+    public async Task A_base_backup_restarts_from_the_new_leader_after_a_failover()
     {
         var nodes = await lab.SettledNodesAsync();
         var (primary, node, successor) = (nodes[0], nodes[1], nodes[2]);

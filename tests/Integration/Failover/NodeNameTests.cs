@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>Who types PG02 means pg02, whatever is asked of it.</summary>
+/// <summary>Every operation ignores the case of a node name.</summary>
 [Collection<PlainCluster>]
 public sealed class NodeNameTests(ClusterLab lab)
 {

@@ -8,7 +8,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A node out of service: nobody promotes it, reads from it or waits for it, until it is put back.</summary>
+/// <summary>A node that is out of service is not promoted, serves no reads and is not synchronous until it is resumed.</summary>
 [Collection<AvailabilityCluster>]
 public sealed class NodeSuspensionTests(AvailabilityLab lab)
 {
@@ -16,7 +16,7 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task The_synchronous_standby_gives_way_make_before_break_and_comes_back_into_service()
+    public async Task A_synchronous_standby_is_replaced_before_its_suspension_and_can_be_resumed()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -50,7 +50,7 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
             .Plan.Refusal;
         Assert.Equal(Reason.NodeNeeded, refused?.Reason);
 
-        // The primary is lost, and only the other one takes over, however well this one is.
+        // Only the other standby may replace the lost primary, although the suspended one is healthy.
         await lab.EndPostmasterAsync(primary, UnixSignal.Kill);
         await lab.WaitUntilSoundAsync();
         Assert.NotEqual(node, await lab.PrimaryAsync());
@@ -129,7 +129,7 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_suspension_of_a_node_ends_by_itself()
+    public async Task A_node_suspension_expires_automatically()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -167,7 +167,7 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
     [InlineData(0, 60)]
     [InlineData(8 * 24 * 3600, 60)]
     [InlineData(60, -1)]
-    public async Task A_suspension_of_a_node_has_a_sensible_length(int seconds, int drain)
+    public async Task A_node_suspension_with_an_invalid_duration_is_refused(int seconds, int drain)
     {
         var request = new NodeSuspensionRequest
         {

@@ -14,7 +14,7 @@ using PgcmClient = PgCluster.Protos.Pgcm.Failover.FailoverClient;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>Our agents under pgsql-cluster-manager's client: the same calls in the same order as its pipeline makes them.</summary>
+/// <summary>Calls the agents in the same order as the client of pgsql-cluster-manager (pgcm).</summary>
 [Collection<PlainCluster>]
 public sealed class PgcmTests(ClusterLab lab)
 {
@@ -64,7 +64,7 @@ public sealed class PgcmTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task A_pause_without_time_is_DeadlineExceeded()
+    public async Task A_pause_with_a_zero_timeout_fails_with_DeadlineExceeded()
     {
         await lab.WaitUntilSoundAsync();
         using var agent = Agents()[0];
@@ -101,7 +101,7 @@ public sealed class PgcmTests(ClusterLab lab)
         var ports = new List<TcpListener>();
         foreach (var standby in lab.Config.Nodes.Where(n => n.Name != primary))
         {
-            // Its agent would start it again at once: somebody else has its port.
+            // Occupies the port, because the agent would otherwise restart the server immediately.
             await Poll.UntilAsync("its port is taken", () =>
             {
                 DataDirectoryProcesses.FindPostmaster(standby.DataDirectory)?.Signal(UnixSignal.Kill);
@@ -136,7 +136,7 @@ public sealed class PgcmTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task It_moves_nothing_under_the_lock_of_an_operator_and_pauses_not_for_ever()
+    public async Task Migrate_is_refused_under_the_lock_of_an_operator_and_a_pause_always_expires()
     {
         await lab.WaitUntilSoundAsync();
         using var agent = Agents()[0];

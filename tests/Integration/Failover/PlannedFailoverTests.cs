@@ -16,7 +16,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     [InlineData(2)]
     [InlineData(5, Traits = ["Run", "all"])]
     [InlineData(20, Traits = ["Run", "soak"])]
-    public async Task Failovers_under_sixteen_writers_go_unnoticed(int failovers)
+    public async Task Failovers_under_sixteen_writers_cause_no_client_error(int failovers)
     {
         await lab.WaitUntilSoundAsync();
         await using var meter = await lab.StartWritersAsync(16);
@@ -29,7 +29,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
             Assert.NotEqual(from, report.NewPrimary);
             Assert.Equal(report.NewPrimary, await lab.PrimaryAsync());
 
-            // Sound includes the old primary streaming again; it may pause between the old timeline's end and the new one.
+            // This also waits for the old primary, whose streaming may pause at the timeline switch.
             await lab.WaitUntilSoundAsync();
             var old = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == from);
             Assert.Equal((NodeRole.Standby, NodeState.Running, report.NewPrimary), (old.Role, old.State, old.Upstream));
@@ -46,7 +46,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task Etcd_names_the_primary_and_every_pooler_leads_to_it()
+    public async Task Etcd_names_the_primary_and_every_pooler_points_to_it()
     {
         await lab.WaitUntilSoundAsync();
         foreach (var _ in Enumerable.Range(0, 2))
@@ -64,7 +64,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task An_open_transaction_stops_a_failover_and_the_same_client_goes_on_after_the_next()
+    public async Task An_open_transaction_blocks_a_failover_and_its_client_survives_the_next_one()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -84,7 +84,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
         Assert.Equal(primary, await lab.PrimaryAsync());
         await lab.WaitUntilSoundAsync();
 
-        // Nobody but the open transaction's own client felt anything, and it neither.
+        // No client was affected, including the one with the open transaction.
         Assert.Equal(lab.PortOf(primary), await lab.WriteThroughAsync("app"));
         await ExecuteAsync(client, "INSERT INTO it_open VALUES (2); ROLLBACK");
 
@@ -135,7 +135,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task A_key_that_somebody_edits_or_deletes_is_published_again()
+    public async Task An_edited_or_deleted_primary_address_is_published_again()
     {
         await lab.WaitUntilSoundAsync();
         var address = (await lab.Store.GetAsync("/master", Token))!.Value;
@@ -149,7 +149,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task A_plan_is_refused_when_the_cluster_has_moved_on()
+    public async Task A_stale_plan_is_refused()
     {
         await lab.WaitUntilSoundAsync();
         var request = new FailoverRequest();
@@ -166,7 +166,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task A_rehearsal_changes_nothing()
+    public async Task A_dry_run_changes_nothing()
     {
         // After the failover of an earlier test, the leader still records the return of the synchronous standbys.
         await lab.WaitUntilSoundAsync();
@@ -191,7 +191,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task The_history_says_who_why_and_how()
+    public async Task The_history_records_the_actor_the_reason_and_the_steps()
     {
         await lab.WaitUntilSoundAsync();
         var report = await lab.FailOverAsync(new FailoverRequest { Why = "kernel update", Actor = "ann@desk" });

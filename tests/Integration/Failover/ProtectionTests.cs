@@ -41,7 +41,7 @@ public sealed class ProtectionTests(ProtectionLab lab) : IClassFixture<Protectio
         Assert.Equal(lab.PortOf(primary), await write);
         await lab.WaitUntilSoundAsync();
 
-        // A primary hands over only where its agent has seen that everybody whom commits wait for is there; else it comes back in place.
+        // The agent fails over only if it has seen all synchronous standbys. Otherwise it restarts the primary in place.
         await Poll.UntilAsync("the primary's agent has seen both standbys", async () =>
             NodeReport.FromJson((await lab.Store.GetAsync(StoreKeys.Nodes + primary, Token))!.Value)!.Postgres.Standbys
                 .Count(s => s.SyncState == SyncState.Quorum) == 2);

@@ -11,7 +11,7 @@ public sealed class ProxyTests(ClusterLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task The_stream_gives_what_is_there_and_then_each_change_until_it_is_cancelled()
+    public async Task The_stream_yields_the_current_value_and_then_each_change_until_it_is_cancelled()
     {
         await lab.Store.PutAsync("/it/stream", "initial", null, Token);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
@@ -40,7 +40,7 @@ public sealed class ProxyTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
 
-        // The agents would mend the key: they are frozen while it is somebody else's.
+        // The agents are frozen, because they would correct the key.
         var agents = lab.Info.Servers.Select(s => lab.Process("agent-" + s.Name)).ToArray();
         Array.ForEach(agents, a => a.Signal(UnixSignal.Stop));
         try
@@ -63,7 +63,7 @@ public sealed class ProxyTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task A_proxy_started_again_takes_over_where_it_was_also_from_a_directory_that_its_user_cannot_enter()
+    public async Task A_restarted_proxy_works_even_from_a_directory_that_its_user_cannot_enter()
     {
         var home = Directory.CreateTempSubdirectory("pgcluster-");
         await lab.WaitUntilSoundAsync();

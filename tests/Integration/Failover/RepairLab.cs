@@ -4,12 +4,12 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A cluster whose agents may neither rewind nor copy by themselves.</summary>
+/// <summary>A cluster whose agents may neither rewind nor reinitialize automatically.</summary>
 public sealed class RepairLab : ClusterLab
 {
     protected override Dictionary<string, string> Settings => new() { ["rejoin.rewind"] = "false", ["rejoin.base_backup"] = "false" };
 
-    /// <summary>Somebody promotes it behind its agent's back and writes to it; its agent stops it, and may do no more.</summary>
+    /// <summary>Promotes a standby without its agent and writes to it. The agent then stops it, but may not repair it.</summary>
     internal async Task DivergeAsync(string node, IReadOnlyDictionary<string, string?>? environment = null)
     {
         await KillAsync("agent-" + node);

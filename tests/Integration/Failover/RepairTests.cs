@@ -5,13 +5,13 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A person brings back a node that its agent may not: sees what it costs, and gets that and no more.</summary>
+/// <summary>An operator repairs a node that its agent may not repair. The repair discards only what its plan shows.</summary>
 public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_node_with_wal_of_its_own_is_rewound_by_the_plan_that_was_shown()
+    public async Task A_diverged_node_is_rewound_as_planned()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -29,7 +29,7 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
         Assert.True(plan.CopyBytes > 1 << 20, $"a copy would be {plan.CopyBytes} bytes");
         Assert.Equal(["lock", "recheck", "rewind", "stream"], plan.Operation.Steps.Select(s => s.Name));
 
-        // What only follows cannot help it, and nothing has happened to it yet.
+        // Follow cannot repair a diverged node, which is still unchanged.
         var followOperation = await lab.Cluster.PrepareAsync(request with { Method = RepairMethod.Follow }, Token);
         var follow = followOperation.Details;
         Assert.Null(follow.Method);
@@ -49,7 +49,7 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
         Assert.Equal(primary, await lab.PrimaryAsync());
         Assert.Equal("false", await lab.AskAsync(node, "SELECT to_regclass('only_here') IS NOT NULL"));
 
-        // What is left of the timeline that was given up counts for nothing, least of all in an election.
+        // Files of the abandoned timeline must be ignored, especially in an election.
         var timeline = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == primary).Timeline;
         Assert.Equal(
             timeline.ToString(CultureInfo.InvariantCulture), await lab.AskAsync(node, $"SELECT ({StandbySnapshot.NewestTimeline})::text"));
@@ -57,7 +57,7 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_standby_that_streams_needs_none_and_gets_a_new_copy_when_that_is_asked_for()
+    public async Task A_streaming_standby_needs_no_repair_and_is_reinitialized_on_request()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -85,7 +85,7 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task What_cannot_be_repaired_says_why()
+    public async Task An_impossible_repair_is_refused_with_its_reason()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();

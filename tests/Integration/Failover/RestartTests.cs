@@ -10,16 +10,14 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>
-/// PostgreSQL is restarted on every node while clients write: nobody is elected, nobody sees an error, and no standby stops replaying.
-/// </summary>
+/// <summary>A rolling restart under writers causes no election and no client error, and no standby stops replaying.</summary>
 [Collection<FastLeaderCluster>]
 public sealed class RestartTests(FastLeaderLab lab)
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task Settings_that_wait_take_effect_in_an_order_that_every_standby_survives()
+    public async Task Pending_settings_take_effect_in_an_order_that_every_standby_survives()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -50,7 +48,7 @@ public sealed class RestartTests(FastLeaderLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_standby_that_does_not_come_back_ends_the_round()
+    public async Task A_standby_that_fails_to_start_stops_the_rolling_restart()
     {
         await lab.WaitUntilSoundAsync();
         var operation = await lab.Cluster.PrepareAsync(new RestartRequest { Actor = "it@here" }, Token);
@@ -70,7 +68,7 @@ public sealed class RestartTests(FastLeaderLab lab)
     }
 
     [Fact]
-    public async Task A_primary_that_does_not_come_back_is_replaced_and_nobody_is_left_waiting()
+    public async Task A_primary_that_fails_to_restart_is_replaced_without_a_lost_commit()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -200,12 +198,10 @@ public sealed class RestartTests(FastLeaderLab lab)
         }
     }
 
-    /// <summary>
-    /// It runs on, and does not start again before <see cref="Mend"/>. Not by ALTER SYSTEM: its file is the agent's to write as well.
-    /// </summary>
+    /// <summary>Makes the next start fail until <see cref="Mend"/>. Avoids ALTER SYSTEM, because the agent also writes that file.</summary>
     private void Break(string node) => File.AppendAllText(ConfigurationOf(node), "shared_preload_libraries = 'no_such_library'\n");
 
-    /// <summary>As a whole: it may be started at any moment.</summary>
+    /// <summary>Replaces the file atomically, because the server may start at any moment.</summary>
     private void Mend(string node)
     {
         var file = ConfigurationOf(node);

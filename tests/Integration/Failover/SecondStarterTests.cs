@@ -31,7 +31,7 @@ public sealed class SecondStarterTests(ShortDeadlinesLab lab)
     }
 
     [Fact]
-    public async Task Without_a_successor_it_leads_again()
+    public async Task Without_a_successor_the_former_primary_becomes_the_leader_again()
     {
         var nodes = await lab.SettledNodesAsync();
         await lab.InsertAsync(nodes[0], "no_successor", 100);

@@ -16,11 +16,11 @@ public sealed class FastLeaderCluster : ICollectionFixture<FastLeaderLab>, IClas
 [CollectionDefinition]
 public sealed class AvailabilityCluster : ICollectionFixture<AvailabilityLab>, IClassFixture<SoundCluster<AvailabilityLab>>;
 
-/// <summary>The tests that share a cluster to which nodes come and from which they go.</summary>
+/// <summary>The tests that share a cluster in which nodes are added and removed.</summary>
 [CollectionDefinition]
 public sealed class MembersCluster : ICollectionFixture<MembersLab>, IClassFixture<SoundCluster<MembersLab>>;
 
-/// <summary>The tests that share a cluster whose daemons can be followed by others.</summary>
+/// <summary>The tests that share a cluster whose daemons can be upgraded in place.</summary>
 [CollectionDefinition]
 public sealed class UpgradeCluster : ICollectionFixture<UpgradeLab>, IClassFixture<SoundCluster<UpgradeLab>>;
 

@@ -18,7 +18,6 @@ public sealed class ExternalSlotLab : SlotLab
     protected override Dictionary<string, string> Settings => new(base.Settings) { ["rejoin.external_slots"] = "barman" };
 }
 
-/// <summary>What the tests of slots ask of a cluster.</summary>
 internal static class SlotQueries
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);

@@ -9,7 +9,7 @@ using Process = System.Diagnostics.Process;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A planned failover while somebody who streams from the primary confirms nothing, so that its postmaster does not end.</summary>
+/// <summary>A planned failover while a WAL receiver confirms nothing, which keeps the postmaster from exiting.</summary>
 [Collection<PlainCluster>]
 public sealed class SlowReaderTests(ClusterLab lab)
 {
@@ -18,7 +18,7 @@ public sealed class SlowReaderTests(ClusterLab lab)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_node_is_not_waited_for(bool socketIsFull)
+    public async Task A_failover_does_not_wait_for_a_stalled_WAL_receiver_that_is_a_node(bool socketIsFull)
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -33,7 +33,7 @@ public sealed class SlowReaderTests(ClusterLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Anybody_else_is_waited_for_until_the_failover_gives_up()
+    public async Task A_failover_waits_for_any_other_stalled_WAL_receiver_until_it_times_out()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();

@@ -3,14 +3,14 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>While a person works on a cluster nobody takes over; afterwards everything is as it was.</summary>
+/// <summary>Maintenance mode prevents automatic failover until the cluster is resumed.</summary>
 [Collection<FastLeaderCluster>]
 public sealed class SuspensionTests(FastLeaderLab lab)
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_suspended_cluster_replaces_nobody_until_it_is_resumed()
+    public async Task A_suspended_cluster_does_not_fail_over_until_it_is_resumed()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -18,21 +18,21 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         Assert.Equal(suspension with { Cluster = lab.Config.Name }, (await lab.Cluster.GetClusterAsync(Token)).Suspension);
         Assert.True((await lab.Cluster.RehearseElectionAsync(Token)).Suspended);
 
-        // Its agent dies for good, and its lease ends: without the suspension the guard would have stopped the server and another would
-        // lead.
+        // The agent stays dead and its lease expires. Without the suspension, the software watchdog would stop the server and another node
+        // would be promoted.
         var postmaster = lab.Postmaster(primary);
         await lab.KillAsync("agent-" + primary);
         await Poll.UntilAsync("the lease has ended", async () => await lab.Store.GetAsync(Engine.Store.StoreKeys.Leader, Token) is null);
         Assert.True(postmaster.IsRunning, "the guard stopped the primary of a suspended cluster");
         Assert.Equal(lab.PortOf(primary), await lab.WriteThroughAsync("app"));
 
-        // Resumed while the old primary still runs without an agent: that its lease has ended proves nothing, so nobody takes over.
+        // The old primary still runs without an agent, so its expired lease proves nothing and no standby is promoted.
         Assert.Equal("a look inside", (await lab.Cluster.ResumeAsync("it@here", force: false, Token))!.Why);
         var outlook = await lab.Cluster.RehearseElectionAsync(Token);
         Assert.Null(outlook.Winner);
         Assert.Contains("watchdog", outlook.Evidence, StringComparison.Ordinal);
 
-        // Nor is a standby taken off it for votes that nobody can win: its commits wait for one.
+        // No standby detaches for an election that cannot succeed, because the primary's commits wait for one.
         foreach (var standby in lab.Config.Nodes.Where(n => n.Name != primary))
         {
             var log = lab.Info.Processes.Single(p => p.Name == "agent-" + standby.Name).LogFile;
@@ -49,7 +49,7 @@ public sealed class SuspensionTests(FastLeaderLab lab)
             Engine.Cluster.LastLeader.FromJson((await lab.Store.GetAsync(Engine.Store.StoreKeys.LastLeader, Token))?.Value)
                 is { Unguarded: false });
 
-        // Beside these it may have that nobody could take over.
+        // The history may also record a failed election.
         Assert.Equal(
             ["resume", "suspend"],
             (await lab.Cluster.GetHistoryAsync(Token)).Select(r => r.Kind).Where(k => k is "resume" or "suspend").Take(2));
@@ -76,7 +76,7 @@ public sealed class SuspensionTests(FastLeaderLab lab)
     }
 
     [Fact]
-    public async Task A_suspension_ends_by_itself()
+    public async Task A_suspension_expires_automatically()
     {
         await lab.Cluster.SuspendAsync(TimeSpan.FromSeconds(2), "short", "it@here", force: false, Token);
         await Poll.UntilAsync("it is over", async () => (await lab.Cluster.GetClusterAsync(Token)).Suspension is null);
@@ -85,7 +85,7 @@ public sealed class SuspensionTests(FastLeaderLab lab)
     [Theory]
     [InlineData(0)]
     [InlineData(8 * 24)]
-    public async Task A_suspension_has_a_sensible_length(int hours)
+    public async Task A_suspension_with_an_invalid_duration_is_refused(int hours)
     {
         var refused = await Assert.ThrowsAsync<PgClusterException>(
             () => lab.Cluster.SuspendAsync(TimeSpan.FromHours(hours), "w", "it@here", force: false, Token));

@@ -6,18 +6,17 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>What a primary enforces, what is on record, and standbys that are lost and come back.</summary>
+/// <summary>Reads the enforced and the recorded synchronous list, and stops standbys temporarily.</summary>
 internal static class SynchronousWatch
 {
     /// <summary>The list of a node's PostgreSQL.</summary>
     public static async Task<SynchronousList> ListOfAsync(this ClusterLab lab, string node) =>
         SynchronousList.Parse((await lab.Peers.Node(node).GetStatusAsync(ClusterLab.Token)).Postgres.SynchronousStandbyNames);
 
-    /// <summary>What stands on record.</summary>
     public static async Task<SynchronousPolicyRecord?> RecordedAsync(this ClusterLab lab) =>
         SynchronousPolicyRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Synchronous, ClusterLab.Token))?.Value);
 
-    /// <summary>Until the primary enforces a list like this, it alone is on record, and the record says the same.</summary>
+    /// <summary>Waits until the primary enforces a matching list, and etcd records only that list.</summary>
     public static async Task<SynchronousList> WaitForListAsync(
         this ClusterLab lab, string primary, string what, Func<SynchronousList, bool> isIt, bool settled = true)
     {
@@ -38,7 +37,7 @@ internal static class SynchronousWatch
         async () => await lab.RecordedAsync() is { Count: 1, Previous: null } policy
             && policy.Standbys.Count == lab.Config.Nodes.Count - 1);
 
-    /// <summary>Kills a standby's PostgreSQL, and its agent does nothing about it until what is returned is disposed.</summary>
+    /// <summary>Kills a standby's PostgreSQL, and freezes its agent until the result is disposed.</summary>
     public static IDisposable Lose(this ClusterLab lab, string node)
     {
         var agent = lab.Process("agent-" + node);

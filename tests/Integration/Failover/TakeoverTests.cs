@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
 
-/// <summary>A primary that is gone is replaced without a person: no acknowledged commit is lost, and it comes back as a standby.</summary>
+/// <summary>An automatic failover loses no acknowledged commit, and the old primary returns as a standby.</summary>
 [Collection<FastLeaderCluster>]
 public sealed class TakeoverTests(FastLeaderLab lab)
 {
@@ -110,7 +110,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task Agent_and_postmaster_killed_together_and_the_agent_started_again_at_once()
+    public async Task The_cluster_recovers_when_an_agent_killed_with_its_postmaster_restarts_immediately()
     {
         await WhileWritingAsync(async old =>
         {
@@ -121,7 +121,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
     }
 
     [Fact]
-    public async Task A_lost_store_stops_the_primary_before_anybody_else_could_lead_and_gives_it_back_afterwards()
+    public async Task An_etcd_outage_stops_the_primary_and_the_cluster_recovers_afterwards()
     {
         var (old, _) = await WhileWritingAsync(async old =>
         {
@@ -144,7 +144,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
     }
 
     [Fact]
-    public async Task A_killed_standby_comes_back_by_itself()
+    public async Task A_killed_standby_is_restarted_automatically()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -159,7 +159,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Every_server_keeps_wal_for_every_other_node_whoever_leads()
+    public async Task Every_server_retains_WAL_for_every_other_node_before_and_after_a_failover()
     {
         await lab.WaitUntilSoundAsync();
         await Poll.UntilAsync("standbys stream through their slots", StreamThroughSlotsAsync);
@@ -189,7 +189,7 @@ public sealed class TakeoverTests(FastLeaderLab lab)
         return true;
     }
 
-    /// <summary>Disturbs the primary under sixteen writers and waits until the cluster is sound again.</summary>
+    /// <summary>Disturbs the primary under sixteen writers and waits until the cluster is healthy again.</summary>
     private async Task<(string Old, WriteGapReport Gap)> WhileWritingAsync(Func<string, Task> disturb)
     {
         await lab.WaitUntilLedAndSoundAsync();

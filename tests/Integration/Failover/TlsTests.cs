@@ -62,7 +62,7 @@ public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
             Assert.True(refused.IsUnreachable());
         }
 
-        // A monitoring host sees how a node is, and commands nothing.
+        // A monitoring host can read a node's status but cannot change anything.
         using (var channel = GrpcConnection.Open(
             new Uri($"https://{lab.Config.Nodes[0].Agent}"), new GrpcConnectionOptions { Tls = ours.Scraper }))
         {

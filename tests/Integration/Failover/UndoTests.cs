@@ -43,7 +43,8 @@ public sealed class UndoTests(ClusterLab lab)
     [InlineData("repoint", false, false)]
     [InlineData("resume", false, true, Traits = ["Run", "all"])]
     [InlineData("follow", false, true, Traits = ["Run", "all"])]
-    public async Task A_step_that_fails_after_the_decision_leaves_the_new_primary_and_says_so(string step, bool carriedOut, bool forGood)
+    public async Task A_step_that_fails_after_the_decision_keeps_the_new_primary_and_reports_NeedsOperator(
+        string step, bool carriedOut, bool forGood)
     {
         await lab.WaitUntilSoundAsync();
         var report = await RunAsync(
@@ -63,7 +64,7 @@ public sealed class UndoTests(ClusterLab lab)
     [InlineData("resume", true, Traits = ["Run", "all"])]
     [InlineData("follow", false, Traits = ["Run", "all"])]
     [InlineData("follow", true)]
-    public async Task A_keeper_or_an_agent_that_is_silent_once_after_the_decision_is_asked_again(string step, bool carriedOut)
+    public async Task A_call_to_a_controller_or_an_agent_that_fails_once_after_the_decision_is_retried(string step, bool carriedOut)
     {
         await lab.WaitUntilSoundAsync();
         var report = await RunAsync(step, carriedOut);
@@ -75,7 +76,7 @@ public sealed class UndoTests(ClusterLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_store_that_stands_still_for_seconds_after_the_decision_needs_no_operator()
+    public async Task A_short_etcd_stall_after_the_decision_needs_no_operator()
     {
         await lab.WaitUntilSoundAsync();
         var etcd = lab.Process("etcd1");
@@ -104,7 +105,7 @@ public sealed class UndoTests(ClusterLab lab)
     [Theory]
     [InlineData(false, Traits = ["Run", "all"])]
     [InlineData(true)]
-    public async Task A_standby_that_cannot_cascade_ahead_keeps_nobody_from_failing_over(bool carriedOut)
+    public async Task A_failed_cascade_step_does_not_prevent_the_failover(bool carriedOut)
     {
         await lab.WaitUntilSoundAsync();
         var report = await RunAsync("cascade", carriedOut);
@@ -143,7 +144,7 @@ public sealed class UndoTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task Ctrl_C_before_the_point_of_no_return_undoes_and_after_it_finishes()
+    public async Task Ctrl_C_rolls_a_failover_back_only_before_the_point_of_no_return()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();

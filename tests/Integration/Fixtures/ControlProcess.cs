@@ -3,7 +3,6 @@ using System.Text;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
-/// <summary>An etcdctl that runs.</summary>
 public sealed class ControlProcess : IAsyncDisposable
 {
     private readonly Process _process;
@@ -61,7 +60,7 @@ public sealed class ControlProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>SIGINT, on which etcdctl lock gives the lock back; kills it when it does not end.</summary>
+    /// <summary>Sends SIGINT, on which etcdctl releases its lock. Kills the process if it does not exit.</summary>
     public async ValueTask DisposeAsync()
     {
         using (_process)

@@ -15,7 +15,7 @@ internal static class DataTemplate
 
     private static OsAccount? Account { get; } = OsAccount.IsRoot ? OsAccount.Find("postgres") : null;
 
-    /// <summary>Makes a data directory, with trust for everybody and the superuser postgres.</summary>
+    /// <summary>Creates a data directory with trust authentication and the superuser postgres.</summary>
     internal static async Task CopyAsync(string target) => await RunAsync("cp", "-a", "--reflink=auto", await _path.Value, target);
 
     private static async Task<string> MakeAsync()

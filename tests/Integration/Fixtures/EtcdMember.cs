@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Integration.Fixtures;
 /// <summary>One etcd process that can be killed, frozen and started again on its data.</summary>
 public sealed class EtcdMember : IAsyncDisposable
 {
-    // A shell between us and etcd: when our end of its input is gone, also by kill -9, it ends etcd.
+    // A wrapper shell that kills etcd when its standard input closes, even if the test process is killed.
     private const string Guard =
         "out=$1; shift; \"$@\" </dev/null >>\"$out\" 2>&1 & p=$!; echo $p; while read -r _; do :; done; kill -KILL $p; wait $p 2>/dev/null";
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(2) };
@@ -32,7 +32,6 @@ public sealed class EtcdMember : IAsyncDisposable
         PeerUrl = new Uri($"http://{address}:{ports[1]}");
     }
 
-    /// <summary>Its name in the cluster.</summary>
     public string Name { get; }
 
     /// <summary>Where clients connect.</summary>
@@ -62,7 +61,7 @@ public sealed class EtcdMember : IAsyncDisposable
             "--initial-cluster-token", Path.GetFileName(_directory),
             "--logger", "zap", "--log-outputs", Path.Combine(_directory, $"{Name}.log"),
             .. PgCluster.Playground.EtcdArguments.Shipped,
-            // Alone it has nobody to wait for; of three the timings are those of the real thing.
+            // A single member can use short timings. Three members use the defaults.
             .. all.Count == 1 ? ["--heartbeat-interval", "20", "--election-timeout", "200"] : Array.Empty<string>(),
             .. _certificates?.EtcdArguments ?? [],
             .. arguments,
@@ -122,7 +121,6 @@ public sealed class EtcdMember : IAsyncDisposable
     /// <summary>SIGSTOP: it holds its connections and answers nothing.</summary>
     public void Freeze() => Signal(19);
 
-    /// <summary>SIGCONT.</summary>
     public void Thaw() => Signal(18);
 
     /// <inheritdoc/>

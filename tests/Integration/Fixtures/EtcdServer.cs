@@ -39,7 +39,6 @@ public sealed class EtcdServer : IAsyncDisposable
         Members = members;
     }
 
-    /// <summary>How it was started.</summary>
     public EtcdServerOptions Options { get; }
 
     /// <summary>The members, in the order of their names.</summary>
@@ -53,7 +52,7 @@ public sealed class EtcdServer : IAsyncDisposable
     {
         var directory = ServerFolders.Create("etcd");
 
-        // An address of its own in 127/8: its ports stay free while a member is down, for nobody else connects from or listens there.
+        // A private address in 127/8 keeps the ports free while a member is down.
         var address = options.Address ?? NewAddress();
         var ports = FreePorts(address, 3 * options.Members);
         var members = Enumerable.Range(0, options.Members)
@@ -72,7 +71,7 @@ public sealed class EtcdServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts one more member, as a learner; whoever calls this ends it.</summary>
+    /// <summary>Starts another member as a learner. The caller must stop it.</summary>
     public async Task<EtcdMember> AddLearnerAsync()
     {
         var address = NewAddress();
@@ -82,7 +81,7 @@ public sealed class EtcdServer : IAsyncDisposable
         return learner;
     }
 
-    /// <summary>An address in 127/8 that nobody else is likely to use.</summary>
+    /// <summary>A random address in 127/8 that is unlikely to be in use.</summary>
     public static IPAddress NewAddress() => new([127, .. Enumerable.Range(0, 3).Select(_ => (byte)Random.Shared.Next(1, 255))]);
 
     /// <summary>Starts every member that is down and waits until the whole answers.</summary>
@@ -111,7 +110,6 @@ public sealed class EtcdServer : IAsyncDisposable
         Timeout = TimeSpan.FromSeconds(Members.Count > 1 ? 3 : 15),
     };
 
-    /// <summary>A store with a namespace of its own, or the one given.</summary>
     internal EtcdStore Connect(string? ns = null, ILogger? logger = null) =>
         new(ClientOptions(ns), TimeProvider.System, logger ?? NullLogger.Instance);
 
@@ -125,7 +123,7 @@ public sealed class EtcdServer : IAsyncDisposable
     public Task<string> ControlAsUserAsync(string user, params string[] arguments) =>
         new ControlProcess(this, Members, user, arguments).FinishAsync();
 
-    /// <summary>The member that leads, by its own word.</summary>
+    /// <summary>The member that reports itself as the leader.</summary>
     public async Task<EtcdMember> FindLeaderAsync()
     {
         await using var store = Connect();
@@ -147,7 +145,6 @@ public sealed class EtcdServer : IAsyncDisposable
         await StartMembersAsync();
     }
 
-    /// <summary>Compacts everything up to a revision.</summary>
     public Task CompactAsync(long revision) => ControlAsync("compact", revision.ToString(CultureInfo.InvariantCulture));
 
     /// <inheritdoc/>

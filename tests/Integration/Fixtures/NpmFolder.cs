@@ -27,7 +27,7 @@ internal static class NpmFolder
         return await RunAsync(folder, "npm", "ci") is { } failure ? $"npm failed, so {without}: {failure}" : null;
     }
 
-    // What went wrong; null when nothing did.
+    // Returns the error, or null on success.
     private static async Task<string?> RunAsync(string folder, string program, string argument)
     {
         var start = new ProcessStartInfo(program)

@@ -32,7 +32,7 @@ internal sealed class PgBouncerServer : IAsyncDisposable
     public static void Needs(int minor, string what) =>
         Assert.SkipUnless(PoolerSetup.IsAtLeast(_version.Value, 1, minor), $"not applicable: PgBouncer {_version.Value} {what}");
 
-    /// <summary>Skips the test that asks where PgBouncer does not hand over its connections any more.</summary>
+    /// <summary>Skips the calling test if PgBouncer has no online restart.</summary>
     public static void NeedsTakeover() =>
         Assert.SkipWhen(PoolerSetup.IsAtLeast(_version.Value, 1, 26), $"not applicable: PgBouncer {_version.Value} has no -R");
 
@@ -54,7 +54,7 @@ internal sealed class PgBouncerServer : IAsyncDisposable
     public PgBouncerAddress Socket => new(_server.DirectoryPath, Port);
 
     /// <summary>Starts one and returns when its console answers.</summary>
-    /// <param name="postgres">Where its databases lead.</param>
+    /// <param name="postgres">The server that its databases point to.</param>
     /// <param name="poolMode">pool_mode.</param>
     /// <param name="authType">auth_type.</param>
     /// <param name="databases">The section of databases; {0} is the port of PostgreSQL.</param>
@@ -140,13 +140,13 @@ internal sealed class PgBouncerServer : IAsyncDisposable
             });
     }
 
-    /// <summary>Ends it at once: from 1.23 on SIGTERM waits for its clients.</summary>
+    /// <summary>Stops PgBouncer immediately. From 1.23 on, SIGTERM would wait for clients.</summary>
     public Task StopAsync() =>
         _server.StopAsync(PoolerSetup.IsAtLeast(_version.Value, 1, 23) ? (int)UnixSignal.Quit : NativeMethods.SigTerm);
 
     public PgBouncerConsole Console(bool socket = true) => new(socket ? Socket : Tcp, Admin, () => Password, TimeProvider.System);
 
-    /// <summary>A console connection that is nobody's: what an operator with psql has.</summary>
+    /// <summary>Opens a plain console connection, as an operator does with psql.</summary>
     public Task<WireConnection> OpenRawAsync() => WireConnection.OpenAsync(Socket, Admin, Password, "pgbouncer", CancellationToken.None);
 
     /// <summary>Opens a client's connection.</summary>

@@ -2,15 +2,13 @@ using System.Diagnostics;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
-/// <summary>Waits for something that can only be looked at again and again.</summary>
+/// <summary>Waits for a condition by polling.</summary>
 public static class Poll
 {
-    /// <summary>A budget that only a failure uses up: busy machines are slow.</summary>
+    /// <summary>Long enough that only a failure reaches it, even on a busy machine.</summary>
     public static readonly TimeSpan Budget = TimeSpan.FromSeconds(60);
 
-    /// <summary>
-    /// Returns when the condition holds; fails with what was waited for. While etcd does not answer, or elects, it does not hold.
-    /// </summary>
+    /// <summary>Waits for the condition, or fails with its description. The condition counts as false while etcd is unavailable.</summary>
     public static async Task UntilAsync(string what, Func<Task<bool>> condition, TimeSpan? budget = null)
     {
         var clock = Stopwatch.StartNew();
@@ -40,10 +38,7 @@ public static class Poll
         }
     }
 
-    /// <summary>
-    /// When to look again after such a time: a look at a whole cluster costs every agent something, and what has taken seconds already is
-    /// not missed by a tenth of one.
-    /// </summary>
+    /// <summary>The polling interval grows with the wait, because each probe of a cluster loads every agent.</summary>
     internal static TimeSpan NextLook(TimeSpan waited) => TimeSpan.FromMilliseconds(Math.Clamp(waited.TotalMilliseconds / 20, 5, 100));
 
     /// <inheritdoc cref="UntilAsync(string, Func{Task{bool}}, TimeSpan?)"/>

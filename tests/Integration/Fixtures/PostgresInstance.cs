@@ -113,7 +113,7 @@ public sealed class PostgresInstance : IAsyncLifetime
         }
     }
 
-    /// <summary>For a connection that is one: no pool, no queries of its own.</summary>
+    /// <summary>For a single connection without pooling or driver queries.</summary>
     internal static string ConnectionString(int port, string database, string user = "postgres") => new NpgsqlConnectionStringBuilder
     {
         Host = FirstHost,

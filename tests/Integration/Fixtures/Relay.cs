@@ -21,7 +21,7 @@ internal sealed class Relay : IAsyncDisposable
         _accepting = AcceptAsync();
     }
 
-    /// <summary>How many connections were made so far.</summary>
+    /// <summary>The number of connections so far.</summary>
     public int Made => Volatile.Read(ref _made);
 
     public int Port => ((IPEndPoint)_listener.LocalEndpoint).Port;

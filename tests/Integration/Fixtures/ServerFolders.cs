@@ -5,8 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Fixtures;
 
 /// <summary>
-/// Takes the folders away when the last test has ended: xunit gives a process that ends ten seconds, and what it does at its end takes
-/// longer on a busy machine.
+/// Deletes the folders after the last test. xunit allows an exiting process only ten seconds, which is too short on a busy machine.
 /// </summary>
 public sealed class ServerFoldersCleaner : IDisposable
 {
@@ -26,10 +25,10 @@ internal static class ServerFolders
 
     private static readonly Lazy<string> _root = new(MakeRoot);
 
-    /// <summary>The folder that all others are in; anybody may enter it.</summary>
+    /// <summary>The parent of all server folders. Every user may enter it.</summary>
     internal static string Root => _root.Value;
 
-    /// <summary>A new folder that only root, or whoever runs the tests, can enter.</summary>
+    /// <summary>Creates a folder that only the current user can enter.</summary>
     internal static string Create(string name)
     {
         var path = Path.Combine(Root, $"{name}-{Guid.NewGuid().ToString("N")[..8]}");
@@ -51,7 +50,7 @@ internal static class ServerFolders
         {
             Directory.CreateDirectory(path);
 
-            // Not by the call above, whose mode the umask of whoever runs the tests would cut.
+            // The umask restricts the mode in the call above.
             File.SetUnixFileMode(path, mode);
         }
     }
@@ -61,7 +60,6 @@ internal static class ServerFolders
         && !File.ReadLines("/proc/self/mounts").Select(line => line.Split(' '))
             .Any(mount => mount[1] == Memory && mount[3].Split(',').Contains("noexec"));
 
-    /// <summary>Deletes whatever is left there.</summary>
     internal static void Delete()
     {
         try

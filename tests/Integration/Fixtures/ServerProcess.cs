@@ -38,7 +38,7 @@ internal sealed class ServerProcess : IAsyncDisposable
         return server;
     }
 
-    /// <summary>A TCP port of loopback that nobody listens on.</summary>
+    /// <summary>An unused TCP port on loopback.</summary>
     public static int FreePort()
     {
         using var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

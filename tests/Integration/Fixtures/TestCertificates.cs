@@ -37,7 +37,6 @@ public sealed class TestCertificates : IDisposable
     /// <summary>What a client without a certificate connects with.</summary>
     internal GrpcTlsOptions WithoutCertificate => new(CaFile, null, null);
 
-    /// <summary>The authority's own certificate.</summary>
     public string CaFile => PathOf("ca.crt");
 
     internal IReadOnlyList<string> EtcdArguments =>

@@ -12,9 +12,8 @@ using Xunit.v3;
 namespace PgCluster.Tests.Integration.Fixtures;
 
 /// <summary>
-/// One order for every machine and checkout: xunit's own depends on the path that the assembly was built at, so that a test which needs
-/// another one before it, or must not have it there, is red on some machines only. It has nothing to do with the names' alphabet;
-/// PGCLUSTER_TEST_ORDER, any text, gives another one, so that such tests can be found.
+/// Orders tests by a hash of their names. xunit's own order depends on the build path, so order-dependent tests would fail only on some
+/// machines. Set PGCLUSTER_TEST_ORDER to any text to get another order and find such tests.
 /// </summary>
 public sealed class TestOrder : ITestCaseOrderer, ITestMethodOrderer, ITestClassOrderer, ITestCollectionOrderer
 {

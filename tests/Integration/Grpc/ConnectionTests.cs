@@ -13,7 +13,7 @@ using PgcmClient = PgCluster.Protos.Pgcm.Failover.FailoverClient;
 
 namespace PgCluster.Tests.Integration.Grpc;
 
-/// <summary>What our channels and our servers add to the library's.</summary>
+/// <summary>The behavior that PgCluster's channels and servers add to the gRPC library.</summary>
 public sealed class ConnectionTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -21,7 +21,7 @@ public sealed class ConnectionTests
     [Theory]
     [InlineData(Reason.LockHeld, StatusCode.Aborted)]
     [InlineData(Reason.PauseTimeout, StatusCode.DeadlineExceeded)]
-    public async Task A_reason_comes_back_as_the_same_reason(Reason reason, StatusCode status)
+    public async Task The_reason_of_an_error_reaches_the_caller(Reason reason, StatusCode status)
     {
         await using var server = await TestServer.StartAsync(
             migrate: _ => throw new PgClusterException(reason, "gehalten von pg01 – für 5 s"));
@@ -63,7 +63,7 @@ public sealed class ConnectionTests
     }
 
     [Fact]
-    public async Task A_defect_of_a_handler_says_nothing_of_the_server()
+    public async Task An_unexpected_handler_exception_reveals_no_server_details()
     {
         await using var server = await TestServer.StartAsync(migrate: _ => throw new InvalidDataException("secret of the server"));
         using var channel = GrpcConnection.Open(server.Address);
@@ -75,7 +75,7 @@ public sealed class ConnectionTests
     }
 
     [Fact]
-    public async Task A_peer_that_was_away_is_found_with_the_first_call_after_it_is_back()
+    public async Task The_first_call_after_a_peer_has_returned_succeeds()
     {
         using var ports = new LoopbackPorts();
         var port = ports.Take();
@@ -95,7 +95,7 @@ public sealed class ConnectionTests
     }
 
     [Fact]
-    public async Task A_peer_that_accepts_and_says_nothing_costs_the_limit_whatever_the_clock_of_the_machine_says()
+    public async Task A_call_to_a_silent_peer_times_out_regardless_of_the_system_clock()
     {
         using var mute = new TcpListener(IPAddress.Loopback, 0);
         mute.Start();
@@ -112,7 +112,7 @@ public sealed class ConnectionTests
     }
 
     [Fact]
-    public async Task Whoever_gives_up_gets_a_cancellation()
+    public async Task A_caller_that_cancels_gets_a_cancellation_exception()
     {
         using var mute = new TcpListener(IPAddress.Loopback, 0);
         mute.Start();
@@ -125,7 +125,7 @@ public sealed class ConnectionTests
     }
 
     [Fact]
-    public async Task Mutual_TLS_lets_in_its_own_and_nobody_else()
+    public async Task Mutual_TLS_admits_only_certificates_of_the_same_CA()
     {
         using var ours = new TestCertificates(IPAddress.Loopback);
         using var theirs = new TestCertificates(IPAddress.Loopback);

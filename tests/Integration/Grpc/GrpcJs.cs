@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Grpc;
 
-/// <summary>Installs @grpc/grpc-js, and starts ends of connections that speak it.</summary>
+/// <summary>Installs @grpc/grpc-js, and starts clients and servers that use it.</summary>
 public sealed class GrpcJs : IAsyncLifetime
 {
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "grpc-js");
@@ -18,7 +18,7 @@ public sealed class GrpcJs : IAsyncLifetime
 
     public ValueTask DisposeAsync() => _client?.DisposeAsync() ?? ValueTask.CompletedTask;
 
-    /// <summary>Skips the test that calls it, with the reason, where there is no other end to be had.</summary>
+    /// <summary>Skips the calling test if grpc-js is unavailable.</summary>
     internal void Require()
     {
         if (_missing is not null)
@@ -45,7 +45,7 @@ public sealed class GrpcJs : IAsyncLifetime
         tls is null ? null : new JsonObject { ["ca"] = tls.CaFile, ["cert"] = tls.CertFile, ["key"] = tls.KeyFile };
 }
 
-/// <summary>One process that speaks grpc-js; disposing it kills it.</summary>
+/// <summary>A grpc-js process, which is killed on disposal.</summary>
 internal sealed class GrpcJsProcess : IAsyncDisposable
 {
     private readonly Process _process;

@@ -58,7 +58,7 @@ public sealed class GrpcJsTests(GrpcJs js) : IClassFixture<GrpcJs>, IDisposable
     }
 
     [Fact]
-    public async Task A_reason_goes_as_status_message_and_trailer()
+    public async Task A_reason_is_sent_as_a_status_message_and_a_trailer()
     {
         js.Require();
         await using var server = await TestServer.StartAsync(
@@ -73,7 +73,7 @@ public sealed class GrpcJsTests(GrpcJs js) : IClassFixture<GrpcJs>, IDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_server_that_falls_silent_is_given_up_after_the_keep_alive()
+    public async Task A_silent_server_is_unreachable_after_the_keepalive_timeout()
     {
         js.Require();
         await using var server = await GrpcJs.StartServerAsync(null);

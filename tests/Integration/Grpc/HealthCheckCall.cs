@@ -5,10 +5,7 @@ using System.Text;
 
 namespace PgCluster.Tests.Integration.Grpc;
 
-/// <summary>
-/// Calls of gRPC's health service in their bytes, for a load that costs little, and for a client that does as it likes: no HTTP library
-/// asks again by itself or goes elsewhere.
-/// </summary>
+/// <summary>Raw gRPC health calls. They generate load cheaply, and no HTTP library retries or reroutes them.</summary>
 internal static class HealthCheckCall
 {
     private const int FrameHeader = 9;
@@ -23,7 +20,7 @@ internal static class HealthCheckCall
     private static readonly byte[] Serving = [0, 0, 0, 0, 2, 0x08, 0x01];
     private static readonly byte[] Ok = [11, .. "grpc-status"u8, 1, (byte)'0'];
 
-    // A header table of 0 bytes, so that the answer's headers stand in it as they are.
+    // A header table size of 0 keeps the response headers literal.
     private static readonly byte[] Begin = [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(Settings, 0, 0, [0, 1, 0, 0, 0, 0])];
 
     /// <summary>
@@ -96,7 +93,7 @@ internal static class HealthCheckCall
         return frame;
     }
 
-    /// <summary>The whole frames of what has come: type, flags, stream, and where the payload is.</summary>
+    /// <summary>Parses the complete frames received so far.</summary>
     private static List<(byte Type, byte Flags, int Stream, Range Payload)> Frames(ReadOnlySpan<byte> answer)
     {
         List<(byte, byte, int, Range)> frames = [];

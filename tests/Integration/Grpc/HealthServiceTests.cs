@@ -8,7 +8,7 @@ using Status = Grpc.Health.V1.HealthCheckResponse.Types.ServingStatus;
 
 namespace PgCluster.Tests.Integration.Grpc;
 
-/// <summary>gRPC's health service beside a service that it speaks of.</summary>
+/// <summary>The gRPC health service, beside a service that it reports on.</summary>
 public sealed class HealthServiceTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -18,7 +18,7 @@ public sealed class HealthServiceTests
     [InlineData("failover.Failover", Status.Serving)]
     [InlineData("grpc.health.v1.Health", Status.Serving)]
     [InlineData("failover.failover", Status.ServiceUnknown)]
-    public async Task What_is_served_is_serving_and_another_name_is_unknown(string service, Status expected)
+    public async Task A_registered_service_is_SERVING_and_any_other_is_unknown(string service, Status expected)
     {
         await using var server = await TestServer.StartAsync();
         using var channel = GrpcConnection.Open(server.Address);
@@ -55,7 +55,7 @@ public sealed class HealthServiceTests
     }
 
     [Fact]
-    public async Task A_call_that_is_written_by_hand_is_answered()
+    public async Task A_call_encoded_as_raw_bytes_is_answered()
     {
         var server = await TestServer.StartAsync();
         var address = IPEndPoint.Parse(server.Address.Authority);

@@ -7,7 +7,7 @@ namespace PgCluster.Tests.Integration.Grpc;
 public sealed class RenewalTests
 {
     [Fact]
-    public async Task Server_and_client_take_up_the_files_of_a_new_CA_while_they_run()
+    public async Task Server_and_client_reload_the_files_of_a_new_CA_while_running()
     {
         using var servers = new TestCertificates();
         using var clients = new TestCertificates();

@@ -12,7 +12,7 @@ internal sealed class ConnectionLoad(int perSecond, Func<Task<string>> ask) : ID
 {
     private const int MostAtOnce = 100;
 
-    // Fewer than a listener queues, and than it takes of one address, where those that the client has just closed still count.
+    // Below the listen backlog and the per-address limit, which still counts connections that the client has just closed.
     private const int MostOpen = ConnectionLimit.MostOfOneAddress / 4;
 
     private readonly CancellationTokenSource _stop = new();
@@ -21,10 +21,10 @@ internal sealed class ConnectionLoad(int perSecond, Func<Task<string>> ask) : ID
     private readonly Lock _sync = new();
     private Task _running = Task.CompletedTask;
 
-    /// <summary>How many were answered by whom.</summary>
+    /// <summary>The number of responses from each process.</summary>
     public IReadOnlyDictionary<string, int> Served => _served;
 
-    /// <summary>Those that were refused, reset, or not answered as they should.</summary>
+    /// <summary>The requests that were refused, reset or answered incorrectly.</summary>
     public IReadOnlyCollection<string> Failures => _failures;
 
     public TimeSpan Elapsed { get; private set; }
@@ -32,7 +32,7 @@ internal sealed class ConnectionLoad(int perSecond, Func<Task<string>> ask) : ID
     /// <summary>The longest that one waited for its answer.</summary>
     public TimeSpan Longest { get; private set; }
 
-    /// <summary>How many a second were answered, over all of it.</summary>
+    /// <summary>The average number of responses per second.</summary>
     public double Rate => _served.Values.Sum() / Elapsed.TotalSeconds;
 
     public void Start() => _running = Task.Run(RunAsync);

@@ -14,7 +14,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _folder.DisposeAsync();
 
     [Fact]
-    public async Task The_owner_is_on_record_and_the_next_one_finds_it()
+    public async Task The_owner_is_recorded_and_its_successor_finds_it()
     {
         await _folder.OwnerAsync("a", "--version", "1.0");
         Assert.Equal("a\n", await File.ReadAllTextAsync(_folder.OwnerFile, TestContext.Current.CancellationToken));
@@ -59,7 +59,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_socket_that_a_crash_left_does_not_keep_its_id_from_starting()
+    public async Task A_socket_left_by_a_crash_does_not_prevent_reuse_of_its_id()
     {
         var first = await _folder.OwnerAsync("a");
         await first.KillAsync();
@@ -73,7 +73,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Sockets_of_the_dead_are_swept_and_those_of_the_living_stay()
+    public async Task Only_the_sockets_of_dead_processes_are_removed()
     {
         var dead = await _folder.OwnerAsync("dead");
         await dead.KillAsync();
@@ -116,7 +116,7 @@ public sealed class CoordinationTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Stopping_again_and_letting_go_again_changes_nothing()
+    public async Task Stop_and_dispose_are_idempotent()
     {
         var part = await _folder.PartAsync("a");
         await part.ReadyAsync(TestContext.Current.CancellationToken);
@@ -134,7 +134,7 @@ public sealed class CoordinationTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Letting_go_while_another_thread_stops_waits_for_that()
+    public async Task Dispose_waits_for_a_stop_on_another_thread()
     {
         ProcessHandoff? part = null;
         var lettingGo = Task.CompletedTask;
@@ -149,7 +149,7 @@ public sealed class CoordinationTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Nobody_is_ready_twice()
+    public async Task A_process_cannot_become_ready_twice()
     {
         var part = await _folder.PartAsync("a");
         await part.ReadyAsync(TestContext.Current.CancellationToken);
@@ -162,7 +162,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_directory_that_is_not_there_is_named()
+    public async Task The_error_names_a_missing_directory()
     {
         var missing = _folder.PathOf("nowhere");
 
@@ -175,7 +175,7 @@ public sealed class CoordinationTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_record_that_is_no_id_is_not_taken_for_nobody()
+    public async Task An_invalid_id_in_the_owner_file_is_an_error()
     {
         await File.WriteAllTextAsync(_folder.OwnerFile, "../elsewhere", TestContext.Current.CancellationToken);
 
@@ -205,7 +205,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     [InlineData("GET / HTTP/1.1\r\n\r\n", Traits = ["Run", "all"])]
     [InlineData("\0\0\0\u0002{}", Traits = ["Run", "all"])]
     [InlineData("\0\0\0\u0010{\"type\":\"ready\"}")]
-    public async Task Whoever_talks_nonsense_to_the_owner_changes_nothing(string nonsense)
+    public async Task A_malformed_request_does_not_affect_the_owner(string nonsense)
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0");
         using (var stranger = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified))
@@ -254,7 +254,7 @@ public sealed class CoordinationTests : IAsyncDisposable
         Assert.Equal("Owner", await stranger.StateAsync());
     }
 
-    /// <summary>What is left unread at the other end makes a reset of its end.</summary>
+    /// <summary>A peer that closes with unread data causes a reset.</summary>
     private static async Task<int> ReadAsync(Socket socket)
     {
         try

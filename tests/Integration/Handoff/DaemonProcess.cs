@@ -6,7 +6,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>A running handoff-daemon: it says what happens, a line each.</summary>
+/// <summary>A running handoff-daemon, which prints one line per event.</summary>
 internal sealed class DaemonProcess : IAsyncDisposable
 {
     private readonly List<string> _lines = [];
@@ -25,7 +25,7 @@ internal sealed class DaemonProcess : IAsyncDisposable
     public static DaemonProcess Start(params string[] arguments) =>
         StartThrough("dotnet", [Path.Combine(AppContext.BaseDirectory, "handoff-daemon.dll"), .. arguments]);
 
-    /// <summary>The same as another user, which only root can, with a copy of the program that everybody can read.</summary>
+    /// <summary>Starts a world-readable copy of the program as another user. Requires root.</summary>
     public static DaemonProcess StartAs(OsAccount account, params string[] arguments)
     {
         var folder = Directory.CreateTempSubdirectory("pgcluster-").FullName;
@@ -81,7 +81,6 @@ internal sealed class DaemonProcess : IAsyncDisposable
         return SaysAsync(answer, after);
     }
 
-    /// <summary>Its state of the handoff.</summary>
     public Task<string> StateAsync() => AskAsync("state", "state");
 
     /// <summary>Where it listens under an id.</summary>

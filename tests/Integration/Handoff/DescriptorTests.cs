@@ -18,7 +18,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     [InlineData(1, Traits = ["Run", "all"])]
     [InlineData(2, Traits = ["Run", "all"])]
     [InlineData(3)]
-    public async Task What_was_added_without_an_error_is_there_after_a_takeover(int seed)
+    public async Task Every_successfully_added_descriptor_reaches_the_successor(int seed)
     {
         var first = await _folder.OwnerAsync("a");
         first.Tell($"mutate {seed}");
@@ -35,7 +35,7 @@ public sealed class DescriptorTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Six_hundred_listeners_are_handed_over_with_those_the_application_has_closed()
+    public async Task Six_hundred_listeners_are_transferred_including_those_that_the_application_has_closed()
     {
         var first = await _folder.OwnerAsync("a");
         first.Tell("listen 600");
@@ -53,7 +53,7 @@ public sealed class DescriptorTests : IAsyncDisposable
         Assert.Equal(600, ours.Length);
         Assert.Equal(ours, EndPoints(second));
 
-        // Ten of them are in the store only: whoever connects waits to be accepted.
+        // Ten of them exist only in the descriptor store, so their connections wait in the backlog.
         foreach (var endPoint in ours.Select(IPEndPoint.Parse))
         {
             await (await EchoClient.ConnectAsync(endPoint)).DisposeAsync();
@@ -80,7 +80,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_path_goes_with_the_listener_when_asked_to()
+    public async Task Removing_a_listener_deletes_its_path_on_request()
     {
         var path = _folder.PathOf("api");
         var part = await _folder.PartAsync("a");
@@ -108,7 +108,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_path_on_which_somebody_else_listens_or_that_is_a_file_is_left_alone()
+    public async Task A_path_that_is_in_use_or_is_a_regular_file_is_not_replaced()
     {
         var (path, file) = (_folder.PathOf("api"), _folder.PathOf("data"));
         var other = _folder.Daemon("other", "--echo", $"api={path}");
@@ -129,7 +129,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_connection_and_a_pipe_survive_being_handed_over_and_the_old_process_letting_go()
+    public async Task A_transferred_connection_and_pipe_stay_open_after_the_old_owner_releases_them()
     {
         using var server = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         server.Bind(AnyPort);
@@ -176,7 +176,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_the_successor_does_not_ask_for_is_closed_when_it_is_ready()
+    public async Task Unclaimed_descriptors_are_closed_when_the_successor_is_ready()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0", "--echo", "old=127.0.0.1:0");
         var gone = await first.EndPointAsync("old");
@@ -191,7 +191,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_is_received_is_not_inherited_by_programs_that_are_started()
+    public async Task Child_processes_do_not_inherit_received_descriptors()
     {
         var a = await _folder.PartAsync("a");
         using var made = a.Descriptors.Listen("api", AnyPort);

@@ -2,7 +2,7 @@ using PgCluster.Handoff;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>A coordination directory, and whoever meets there.</summary>
+/// <summary>A handoff directory and the processes that use it.</summary>
 internal sealed class HandoffFolder : IAsyncDisposable
 {
     private readonly List<IAsyncDisposable> _members = [];
@@ -38,7 +38,7 @@ internal sealed class HandoffFolder : IAsyncDisposable
         return daemon;
     }
 
-    /// <summary>A part of this process's own: started, not ready.</summary>
+    /// <summary>A handoff participant in this process that is started but not ready.</summary>
     public Task<ProcessHandoff> PartAsync(string id, TimeProvider? time = null) =>
         PartAsync(Options(id) with { TimeProvider = time ?? TimeProvider.System });
 

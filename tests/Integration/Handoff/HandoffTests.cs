@@ -14,7 +14,7 @@ public sealed class HandoffTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _folder.DisposeAsync();
 
     [Fact]
-    public async Task A_request_that_runs_is_finished_by_the_old_one_and_new_ones_go_to_the_new()
+    public async Task The_old_process_finishes_running_requests_and_the_successor_serves_new_ones()
     {
         var old = await _folder.OwnerAsync("p0", "--gc", "--echo", "api=127.0.0.1:0");
         var api = await old.EndPointAsync("api");
@@ -62,7 +62,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_successor_that_is_never_ready_lets_another_come()
+    public async Task A_successor_that_never_becomes_ready_does_not_block_the_next_one()
     {
         var clock = new FakeTimeProvider();
         var a = await _folder.PartAsync("a", clock);
@@ -86,7 +86,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Cancelling_what_started_it_has_no_effect_later()
+    public async Task Cancelling_the_start_token_after_the_start_has_no_effect()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -124,7 +124,7 @@ public sealed class HandoffTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_successor_whose_ready_comes_when_the_time_is_up_is_not_the_owner()
+    public async Task A_successor_that_becomes_ready_at_the_deadline_is_not_the_owner()
     {
         var clock = new FakeTimeProvider();
         var a = await _folder.PartAsync(
@@ -147,7 +147,7 @@ public sealed class HandoffTests : IAsyncDisposable
     [InlineData("0", "1")]
     [InlineData("1", "0")]
     [InlineData("0", "0")]
-    public async Task Old_and_new_protocols_talk(string owners, string successors)
+    public async Task Old_and_new_protocol_versions_interoperate(string owners, string successors)
     {
         var old = await _folder.OwnerAsync("p0", "--protocol", owners, "--version", "1.0", "--echo", "api=127.0.0.1:0");
 
@@ -176,7 +176,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_first_ends_with_0_when_the_second_is_ready()
+    public async Task The_old_process_exits_with_code_0_when_its_successor_is_ready()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -190,7 +190,7 @@ public sealed class HandoffTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Eleven_processes_in_a_row_on_one_path()
+    public async Task Eleven_successive_processes_serve_one_socket_path()
     {
         var path = _folder.PathOf("api");
         var api = new UnixDomainSocketEndPoint(path);
@@ -205,7 +205,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Two_that_come_at_once_take_over_one_after_the_other()
+    public async Task Two_concurrent_successors_become_the_owner_in_turn()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");

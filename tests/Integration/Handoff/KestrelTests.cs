@@ -2,7 +2,7 @@ using System.Net;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>Kestrel on a listener that is handed over.</summary>
+/// <summary>Kestrel on a transferred listener.</summary>
 public sealed class KestrelTests : IAsyncDisposable
 {
     private readonly HandoffFolder _folder = new();
@@ -10,7 +10,7 @@ public sealed class KestrelTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _folder.DisposeAsync();
 
     [Fact]
-    public async Task An_http2_stream_lives_until_it_has_ended()
+    public async Task An_open_HTTP2_stream_survives_a_handoff()
     {
         var first = await _folder.OwnerAsync("a", "--http2", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -29,7 +29,7 @@ public sealed class KestrelTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task At_the_drain_deadline_what_is_left_is_cut()
+    public async Task Remaining_streams_are_closed_at_the_drain_deadline()
     {
         var first = await _folder.OwnerAsync("a", "--http2", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -47,7 +47,7 @@ public sealed class KestrelTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Two_hundred_streams_over_several_upgrades()
+    public async Task Two_hundred_streams_survive_several_upgrades()
     {
         var current = await _folder.OwnerAsync("p0", "--http2", "api=127.0.0.1:0");
         var api = await current.EndPointAsync("api");
@@ -74,7 +74,7 @@ public sealed class KestrelTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_successor_that_gives_up_takes_nothing_of_the_owners_kestrel_with_it()
+    public async Task A_successor_that_aborts_does_not_affect_the_Kestrel_server_of_the_owner()
     {
         var first = await _folder.OwnerAsync("a", "--http2", "api=127.0.0.1:0", "--http", "metrics=127.0.0.1:0");
         var (api, metrics) = (await first.EndPointAsync("api"), (IPEndPoint)await first.EndPointAsync("metrics"));

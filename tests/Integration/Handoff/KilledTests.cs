@@ -1,8 +1,7 @@
 namespace PgCluster.Tests.Integration.Handoff;
 
 /// <summary>
-/// kill -9 of either process at every step of a handoff. One of the two is held at a step, one is
-/// killed, and what is left goes on. There is one owner or none, never two, and the next start is served.
+/// Holds one process at each step of a handoff and kills either process. At most one owner remains, and the next start succeeds.
 /// </summary>
 public sealed class KilledTests : IAsyncDisposable
 {
@@ -32,7 +31,7 @@ public sealed class KilledTests : IAsyncDisposable
                 cases.Add(Old, step, New, step == "FinalStateOffered" ? "nobody" : Old);
             }
 
-            // It has decided: whoever misses its word is not the owner, and it is none any more.
+            // The old process has stepped down, and a successor that misses its message is not the owner either.
             cases.Add(Old, "SteppedDown", Old, "nobody");
             cases.Add(Old, "SteppedDown", New, "nobody");
             cases.Add(Old, "StepDownSaid", Old, New);
@@ -46,7 +45,7 @@ public sealed class KilledTests : IAsyncDisposable
                 cases.Add(New, step, Old, step is "LockTaken" or "SocketBound" ? New : "nobody");
             }
 
-            // From its last word on only the old one knows whether it was heard.
+            // After the successor's last message, only the old process knows whether it arrived.
             cases.Add(New, "FinalStateAccepted", New, "nobody");
             cases.Add(New, "FinalStateAccepted", Old, New);
             foreach (var step in new[] { "OwnerSteppedDown", "OwnerRecorded", "BecameOwner" })
@@ -68,7 +67,7 @@ public sealed class KilledTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public async Task Whoever_is_killed_at_whatever_step_leaves_one_owner_or_none(string held, string step, string killed, string owner)
+    public async Task A_kill_at_any_step_leaves_at_most_one_owner(string held, string step, string killed, string owner)
     {
         string[] arguments =
             ["--state-version", "1", "--state", "leases", "--echo", "one=127.0.0.1:0", "--echo", $"two={_folder.PathOf("api")}"];
@@ -85,7 +84,7 @@ public sealed class KilledTests : IAsyncDisposable
             holder.Tell("continue");
         }
 
-        // Whether it has stepped down or has failed, a survivor that is not the owner ends by itself; one that is, when it was followed.
+        // A survivor that is not the owner exits immediately. An owner exits when it is replaced.
         Assert.Equal(owner, await OwnerAmongAsync(other, killed == Old ? New : Old, step));
         if (owner == "nobody")
         {
@@ -141,7 +140,7 @@ public sealed class KilledTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task One_that_comes_before_the_owner_has_noticed_waits_for_it()
+    public async Task A_new_successor_waits_until_the_owner_notices_the_death_of_the_previous_one()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0", "--hold", "DescriptorsSent");
         var second = _folder.Daemon("b", "--echo", "api=127.0.0.1:0");
@@ -192,7 +191,7 @@ public sealed class KilledTests : IAsyncDisposable
         _ => Task.CompletedTask,
     };
 
-    /// <summary>Waits until the survivor knows what it is.</summary>
+    /// <summary>Waits until the survivor knows whether it is the owner.</summary>
     private static async Task<string> OwnerAmongAsync(DaemonProcess survivor, string id, string step)
     {
         if (id == New)
@@ -202,7 +201,7 @@ public sealed class KilledTests : IAsyncDisposable
             return survivor.HasSaid("ready") ? New : "nobody";
         }
 
-        // One that was not asked yet knows of nothing.
+        // An owner that has not been contacted yet notices nothing.
         await Fixtures.Poll.UntilAsync(
             "the old one knows how it ended",
             () => step is "LockTaken" or "SocketBound" || survivor.HasSaid("step TransferFailed") || survivor.HasSaid("complete Draining"));

@@ -5,7 +5,7 @@ using System.Text.RegularExpressions;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>Upgrades under a thousand new connections a second. Nobody is refused, nobody is reset, everybody gets an answer.</summary>
+/// <summary>Upgrades under a thousand new connections per second. Every connection gets a response.</summary>
 [Trait("Run", "all")]
 public sealed partial class LoadTests : IAsyncDisposable
 {
@@ -17,10 +17,11 @@ public sealed partial class LoadTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _folder.DisposeAsync();
 
     [Fact]
-    public Task Plain_sockets_are_handed_over_under_load() => UpgradeAsync("--echo", "hello\n");
+    public Task Plain_sockets_are_transferred_under_load() => UpgradeAsync("--echo", "hello\n");
 
     [Fact]
-    public Task Kestrel_is_handed_over_under_load() => UpgradeAsync("--http", "GET /who HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+    public Task Kestrel_listeners_are_transferred_under_load() =>
+        UpgradeAsync("--http", "GET /who HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
 
     [GeneratedRegex(@"\bp\d+\b")]
     private static partial Regex AnsweredBy { get; }

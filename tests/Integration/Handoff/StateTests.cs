@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>What an application hands over beside its descriptors, and what happens when it cannot be taken.</summary>
+/// <summary>The transfer of application state, and its rejection.</summary>
 public sealed class StateTests : IAsyncDisposable
 {
     private readonly HandoffFolder _folder = new();
@@ -8,7 +8,7 @@ public sealed class StateTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _folder.DisposeAsync();
 
     [Fact]
-    public async Task The_state_goes_over_early_and_the_final_one_when_the_successor_is_ready()
+    public async Task A_state_preview_is_sent_first_and_the_final_state_when_the_successor_is_ready()
     {
         var first = await _folder.OwnerAsync("a", "--version", "1.0", "--state-version", "7", "--state", "leases");
         var second = _folder.Daemon("b", "--version", "2.0", "--state-version", "7");
@@ -59,7 +59,7 @@ public sealed class StateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_owner_that_cannot_say_its_state_stays_the_owner_and_says_why()
+    public async Task An_owner_that_cannot_export_its_state_stays_the_owner_and_reports_the_reason()
     {
         var first = await _folder.OwnerAsync("a", "--state-version", "7", "--state", "refuse");
         var second = _folder.Daemon("b", "--state-version", "7");
@@ -70,7 +70,7 @@ public sealed class StateTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_successor_that_reads_no_state_does_not_lose_one()
+    public async Task A_successor_that_accepts_no_state_is_refused_if_the_owner_has_state()
     {
         var first = await _folder.OwnerAsync("a", "--state-version", "7");
         var second = _folder.Daemon("b");
@@ -82,7 +82,7 @@ public sealed class StateTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_protocol_that_carries_no_state_does_not_lose_one()
+    public async Task A_protocol_version_without_state_is_refused_if_the_owner_has_state()
     {
         var first = await _folder.OwnerAsync("a", "--state-version", "7");
         var second = _folder.Daemon("b", "--state-version", "7", "--protocol", "0");
@@ -105,7 +105,7 @@ public sealed class StateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Nothing_is_adopted_where_nobody_owns()
+    public async Task No_state_is_adopted_without_a_previous_owner()
     {
         var first = await _folder.OwnerAsync("a", "--state-version", "7");
 

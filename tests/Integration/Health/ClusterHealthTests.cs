@@ -8,7 +8,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Health;
 
-/// <summary>Who is well, as three agents and one more observer of a real cluster agree.</summary>
+/// <summary>The health consensus of three agents and an additional observer.</summary>
 [Collection<PlainCluster>]
 public sealed class ClusterHealthTests(ClusterLab lab)
 {
@@ -22,13 +22,13 @@ public sealed class ClusterHealthTests(ClusterLab lab)
         await UntilAsync("all are healthy", nodes =>
             nodes.All(n => n is { Local: HealthState.Healthy, Consensus: HealthState.Healthy, HealthyVotes: 3, Needed: 2, Voters: 3 }));
 
-        // One that no commit waits for: the cluster stays sound without it.
+        // An asynchronous standby, so that commits continue without it.
         var killed = (await lab.Cluster.GetNodesAsync(Token)).First(n => n.Role == NodeRole.Standby && n.SyncState != SyncState.Sync).Name;
         var postmaster = lab.Postmaster(killed);
         await lab.KillAsync("agent-" + killed);
         postmaster.Signal(UnixSignal.Kill);
 
-        // Two of three are left to say so; at once it is only this caller that does.
+        // The two remaining agents report it later. Only this caller sees it immediately.
         var seen = (await lab.Cluster.GetNodeHealthAsync(Token)).Single(n => n.Name == killed);
         Assert.Equal(HealthState.Unhealthy, seen.Local);
         Assert.Contains("PostgreSQL does not respond", seen.Evidence, StringComparison.Ordinal);
@@ -102,7 +102,7 @@ public sealed class ClusterHealthTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task A_read_goes_to_a_standby_that_has_what_it_asks_for()
+    public async Task A_read_is_routed_to_a_standby_that_meets_its_requirements()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();

@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Health;
 
-/// <summary>Observers of nodes that nobody runs, and what stands in a real etcd.</summary>
+/// <summary>Observers of nonexistent nodes, and their records in a real etcd.</summary>
 public sealed class HealthStoreTests
 {
     private static readonly HealthConfig Quick = new()
@@ -40,13 +40,13 @@ public sealed class HealthStoreTests
         Assert.Empty(first.Failures);
         Assert.Empty(second.Failures);
 
-        // Who leaves in order takes its vote with it at once.
+        // An observer that stops cleanly removes its vote immediately.
         await second.DisposeAsync();
         await Poll.UntilAsync("one voter is left", () => watcher.Watch.Now().Voters is ["P1"]);
     }
 
     [Fact]
-    public async Task A_store_that_hangs_is_outlived()
+    public async Task An_observer_survives_a_hung_etcd()
     {
         await using var etcd = await EtcdServer.StartAsync();
         await using var store = etcd.Connect();
@@ -68,7 +68,7 @@ public sealed class HealthStoreTests
     }
 
     [Fact]
-    public async Task A_store_that_lost_everything_is_written_to_again_and_the_watch_finds_it()
+    public async Task An_observer_writes_its_vote_again_after_etcd_has_lost_it()
     {
         await using var etcd = await EtcdServer.StartAsync();
         await using var store = etcd.Connect();
@@ -95,7 +95,7 @@ public sealed class HealthStoreTests
         Etcd = new EtcdConfig { Timeout = TimeSpan.FromSeconds(1) },
         Health = Quick,
 
-        // Port 1: nobody listens there.
+        // Nothing listens on port 1.
         Nodes =
         [
             .. nodes.Select(n => new NodeConfig

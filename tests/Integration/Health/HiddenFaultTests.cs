@@ -132,7 +132,7 @@ public sealed class HiddenFaultTests(ClusterLab lab)
         using var http = new HttpClient { BaseAddress = new Uri(lab.Info.Servers.Single(s => s.Name == standby).Http) };
         await UntilReplicaAsync(HttpStatusCode.OK);
 
-        // The standby must go on believing that it streams.
+        // The standby must not notice that streaming has stalled.
         await ExecuteAsync(standby, "ALTER SYSTEM SET wal_receiver_timeout = 0");
         await ExecuteAsync(standby, "SELECT pg_reload_conf()");
         var pid = await ExecuteAsync(primary, $"SELECT pid FROM pg_stat_replication WHERE application_name = '{standby}'");

@@ -8,7 +8,7 @@ using PgCluster.Tests.Integration.Postgres;
 
 namespace PgCluster.Tests.Integration.Leadership;
 
-/// <summary>A server with its guard as an agent has it.</summary>
+/// <summary>A server with a software watchdog, set up as an agent does it.</summary>
 internal sealed class GuardLab : IAsyncDisposable
 {
     private readonly PostgresLab _lab;
@@ -27,7 +27,7 @@ internal sealed class GuardLab : IAsyncDisposable
 
     public ProcessIdentity Postmaster => DataDirectoryProcesses.FindPostmaster(Data)!.Value;
 
-    /// <summary>The guard that is in charge.</summary>
+    /// <summary>The active software watchdog.</summary>
     public ProcessIdentity Guard
     {
         get
@@ -45,7 +45,7 @@ internal sealed class GuardLab : IAsyncDisposable
         return new GuardLab(await lab.CreatePrimaryAsync("pg01"), lab);
     }
 
-    /// <summary>A server that runs and has no guard, whatever became of it before.</summary>
+    /// <summary>Resets the lab to a running server without a software watchdog.</summary>
     public async Task ResetAsync()
     {
         if (Guard is { IsRunning: true } guard)
@@ -62,13 +62,13 @@ internal sealed class GuardLab : IAsyncDisposable
 
     public Task StartServerAsync() => _lab.Open(_options).Process.StartAsync(Token);
 
-    /// <summary>The agent's side of the guard; it runs when this returns.</summary>
+    /// <summary>Returns the agent's handle to the software watchdog once that is running.</summary>
     public async Task<ProcessGuard> OpenAsync(string runtimeDirectory = "")
     {
         var guard = new ProcessGuard(Command, Data, Log, TimeProvider.System, NullLogger<ProcessGuard>.Instance, runtimeDirectory);
         _guards.Add(guard);
 
-        // A machine that has more to do may need longer than the product gives a guard to start.
+        // On a busy machine, the start may exceed the product's timeout.
         await Poll.UntilAsync("the guard runs", async () =>
         {
             try

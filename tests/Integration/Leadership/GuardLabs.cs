@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Integration.Leadership;
 
-/// <summary>Two servers: what becomes of one that is killed later tells when a deadline of the other has passed for certain.</summary>
+/// <summary>Two servers. The kill of the second proves that the earlier deadline of the first has passed.</summary>
 public sealed class GuardLabs : IAsyncLifetime
 {
     internal GuardLab One { get; private set; } = null!;

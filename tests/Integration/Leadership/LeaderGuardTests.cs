@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Leadership;
 
-/// <summary>pgcluster guard: what ends a leader's server when its agent cannot.</summary>
+/// <summary>The software watchdog kills the leader's server when its agent cannot.</summary>
 public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>, IAsyncLifetime
 {
     private static readonly TimeSpan Soon = TimeSpan.FromMilliseconds(300);
@@ -26,14 +26,14 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     [Fact]
-    public async Task A_deadline_that_passes_kills_every_process_and_nobody_commits_after_it()
+    public async Task An_expired_deadline_kills_every_process_and_prevents_further_commits()
     {
         var guard = await _lab.OpenAsync();
         await _lab.QueryAsync("CREATE TABLE t (n int)");
         await using var open = await _lab.ConnectAsync();
         await ExecuteAsync(open, "BEGIN; INSERT INTO t VALUES (1)");
 
-        // One that hangs, and would commit when it goes on.
+        // A hung backend that would commit if it resumed.
         await using var hung = await _lab.ConnectAsync();
         await ExecuteAsync(hung, "BEGIN; INSERT INTO t VALUES (2)");
         var backend = ProcessIdentity.Find(hung.ProcessID)!.Value;
@@ -75,9 +75,9 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
     [Theory]
     [InlineData(UnixSignal.Stop, Traits = ["Run", "all"])]
     [InlineData(UnixSignal.Kill)]
-    internal async Task It_needs_nothing_of_its_parent(UnixSignal signal)
+    internal async Task The_watchdog_works_while_its_parent_is_frozen_or_dead(UnixSignal signal)
     {
-        // Beside it, so that it is the guard's parent, as an agent is.
+        // The shell runs the watchdog in the background, so that it stays its parent, as an agent does.
         using var parent = Process.Start(
             new ProcessStartInfo("/bin/sh", ["-c", "\"$@\" 2>/dev/null & wait", "sh", .. GuardLab.Command, _lab.Data]))!;
         try
@@ -99,7 +99,7 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Disarmed_it_does_nothing_and_a_renewed_deadline_is_the_one_that_counts()
+    public async Task A_disarmed_watchdog_kills_nothing_and_a_renewal_replaces_the_deadline()
     {
         var later = labs.Later;
         var (guard, clock) = (await _lab.OpenAsync(), await later.OpenAsync());
@@ -125,7 +125,7 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Frozen_beyond_its_deadline_it_kills_when_it_goes_on()
+    public async Task A_watchdog_frozen_past_its_deadline_kills_the_server_when_it_resumes()
     {
         var later = labs.Later;
         var (guard, clock) = (await _lab.OpenAsync(), await later.OpenAsync());
@@ -144,7 +144,7 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
     }
 
     [Fact]
-    public async Task A_second_guard_leaves_the_first_in_charge_and_a_dead_one_is_replaced_with_its_deadline()
+    public async Task A_second_watchdog_exits_and_a_dead_one_is_replaced_with_its_deadline()
     {
         var guard = await _lab.OpenAsync();
         var first = _lab.Guard;
@@ -168,9 +168,9 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
     }
 
     [Fact]
-    public async Task A_deadline_of_an_earlier_start_of_the_machine_kills_nobody()
+    public async Task A_deadline_from_an_earlier_boot_is_ignored()
     {
-        // As it is found after one: a deadline that has passed, and a guard that does not run.
+        // The state after a reboot: an expired deadline and no running watchdog.
         using (var file = SoftwareWatchdogFile.Open(SoftwareWatchdogFile.PathOf(_lab.Data)))
         {
             file.Deadline = 1;
@@ -185,7 +185,7 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_data_directory_that_is_gone_needs_no_guard()
+    public async Task The_watchdog_exits_when_its_data_directory_is_removed()
     {
         await _lab.OpenAsync();
         var guard = _lab.Guard;

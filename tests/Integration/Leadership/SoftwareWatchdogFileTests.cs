@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Leadership;
 
-/// <summary>The guard's file in the runtime directory, and beside the data directory, where earlier versions have it.</summary>
+/// <summary>The software watchdog's file in the runtime directory, and beside the data directory, where earlier versions have it.</summary>
 public sealed class SoftwareWatchdogFileTests : IAsyncLifetime
 {
     private static readonly TimeSpan Now = TimeSpan.FromMilliseconds(1);
@@ -34,7 +34,7 @@ public sealed class SoftwareWatchdogFileTests : IAsyncLifetime
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task After_an_upgrade_the_running_guard_gets_the_new_deadlines()
+    public async Task After_an_upgrade_the_running_watchdog_gets_the_new_deadlines()
     {
         var before = await _lab.OpenAsync();
         before.Arm(Never);
@@ -50,7 +50,7 @@ public sealed class SoftwareWatchdogFileTests : IAsyncLifetime
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task After_a_downgrade_the_guard_that_was_left_behind_kills_nothing()
+    public async Task After_a_downgrade_the_leftover_watchdog_kills_nothing()
     {
         var left = await _lab.OpenAsync(Runtime);
         (await _lab.OpenAsync()).Arm(Never);

@@ -10,7 +10,7 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Quiet_route_loses_nothing_and_leaves_nothing_behind()
+    public async Task An_undisturbed_measurement_reports_no_errors_and_drops_its_table()
     {
         await using var meter = await StartAsync(server.PoolerUri);
         await CommitAsync(500);
@@ -29,7 +29,7 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
     }
 
     [Fact]
-    public async Task Pause_of_the_pooler_is_the_gap_and_no_error()
+    public async Task A_pooler_pause_is_measured_as_a_gap_without_errors()
     {
         await using var meter = await StartAsync(server.PoolerUri);
         await CommitAsync(100);
@@ -51,7 +51,7 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
     [Theory]
     [InlineData("fast")]
     [InlineData("immediate")]
-    public async Task Restart_of_the_server_is_errors_and_reconnects_but_nothing_lost(string mode)
+    public async Task A_server_restart_causes_errors_and_reconnects_but_no_lost_commits(string mode)
     {
         await using var meter = await StartAsync(server.ServerUri);
         await CommitAsync(100);
@@ -72,7 +72,7 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
     }
 
     [Fact]
-    public async Task Deleted_row_is_lost_and_doubled_row_is_doubled()
+    public async Task Deleted_and_duplicated_rows_are_counted_as_lost_and_doubled_commits()
     {
         await using var meter = await StartAsync(server.PoolerUri);
         var table = await TableAsync();
@@ -111,7 +111,7 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
     }
 
     [Fact]
-    public async Task Route_that_is_not_there_is_an_error_that_says_where_and_no_password()
+    public async Task The_error_for_an_unreachable_server_has_its_address_but_not_the_password()
     {
         var error = await Assert.ThrowsAsync<PgClusterException>(() => WriteGapMeter.StartAsync(
             new WriteGapOptions { Uri = "postgresql://app:hidden@127.0.0.1:1/shop?sslmode=disable", Writers = 1 }, Token));
@@ -122,7 +122,7 @@ public sealed class WriteGapMeterTests(GapServer server) : IClassFixture<GapServ
     }
 
     [Fact]
-    public async Task Schema_that_is_not_there_is_an_invalid_argument()
+    public async Task A_missing_schema_is_an_invalid_argument()
     {
         var error = await Assert.ThrowsAsync<PgClusterException>(() => WriteGapMeter.StartAsync(
             new WriteGapOptions { Uri = server.ServerUri, Writers = 1, Schema = "nowhere" }, Token));

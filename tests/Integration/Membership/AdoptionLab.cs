@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Playground;
 
 namespace PgCluster.Tests.Integration.Membership;
 
-/// <summary>A streaming cluster that somebody else has started, and agents that come afterwards.</summary>
+/// <summary>A replicating cluster that was started before its agents.</summary>
 public sealed class AdoptionLab : ClusterLab
 {
     // The leader's role adjustment may hold the cluster lock.

@@ -13,7 +13,7 @@ public sealed class AdoptionTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_running_cluster_is_left_alone_and_then_taken_over_without_a_restart()
+    public async Task A_running_cluster_is_untouched_until_it_is_adopted_without_a_restart()
     {
         await Poll.UntilAsync(
             "every agent waits",

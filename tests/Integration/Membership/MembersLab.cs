@@ -2,7 +2,7 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Membership;
 
-/// <summary>A cluster whose leader names the synchronous standbys, to which nodes come and from which they go.</summary>
+/// <summary>A cluster with a managed synchronous list, in which nodes are added and removed.</summary>
 public sealed class MembersLab : ClusterLab
 {
     // The leader's role adjustment may hold the cluster lock.

@@ -11,14 +11,14 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Membership;
 
-/// <summary>Nodes come and go while the primary serves.</summary>
+/// <summary>Adds and removes nodes while the primary serves clients.</summary>
 [Collection<MembersCluster>]
 public sealed class MembersTests(MembersLab lab)
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_node_comes_by_a_copy_that_its_agent_makes_and_goes_make_before_break()
+    public async Task A_node_is_added_with_a_base_backup_and_leaves_the_synchronous_list_before_its_removal()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();

@@ -70,13 +70,13 @@ public sealed class NewClusterLab : IAsyncLifetime
             Peers.Dispose();
         }
 
-        // What was never ready is taken away by whoever was making it.
+        // The creating task removes a playground that never became ready.
         await _over.CancelAsync();
         await _making.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _over.Dispose();
     }
 
-    /// <summary>What lies beside and in the place of a node's data directory.</summary>
+    /// <summary>Lists a node's data directory and its siblings.</summary>
     internal string[] FilesOf(string node) =>
         [
             .. Directory.GetFileSystemEntries(Path.GetDirectoryName(DataOf(node))!, "data*").Select(f => Path.GetFileName(f))

@@ -10,7 +10,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Membership;
 
-/// <summary>A cluster is made where there is none.</summary>
+/// <summary>Creates a cluster on empty hosts.</summary>
 [SupportedOSPlatform("linux")]
 [Trait("Run", "all")]
 public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewClusterLab>
@@ -21,7 +21,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_cluster_of_three_is_made_from_nothing_and_whatever_fails_before_leaves_nothing_behind()
+    public async Task A_three_node_cluster_is_created_and_failed_attempts_leave_nothing_behind()
     {
         await Poll.UntilAsync(
             "every agent waits",
@@ -86,7 +86,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
             "is not empty", plan.Checks.Single(c => c is { Name: "EmptyDirectory", Status: CheckStatus.Failed }).Evidence,
             StringComparison.Ordinal);
 
-        // Agents are not taken in by a plan that was made before.
+        // The agents do not trust an outdated plan.
         await using (var held = await HoldAsync())
         {
             Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(
@@ -130,7 +130,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         await NothingIsThereAsync();
     }
 
-    /// <summary>What one operation made stays when another is undone, and what nobody has made is not put in place.</summary>
+    /// <summary>An undo keeps the files of other operations, and a server that was never created is not installed.</summary>
     private async Task DiscardsNothingOfOthersAsync()
     {
         await using var held = await HoldAsync();

@@ -8,14 +8,14 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Membership;
 
-/// <summary>What the cluster knows of a node changes while it serves, and nodes are waited for.</summary>
+/// <summary>Changes node options in a running cluster, and waits for nodes.</summary>
 [Collection<MembersCluster>]
 public sealed class NodeSettingsTests(MembersLab lab)
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task The_heavier_node_is_chosen_and_nobody_notices_the_change()
+    public async Task The_node_with_the_higher_weight_is_chosen_and_the_change_causes_no_client_error()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -23,7 +23,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
         string[] standbys = [.. lab.Config.Nodes.Select(n => n.Name).Where(n => n != primary)];
         await using var meter = await lab.StartWritersAsync(16);
 
-        // Each once, so that it is no chance who is chosen.
+        // Each standby gets the higher weight once, which rules out chance.
         foreach (var (heavy, light) in new[] { (standbys[0], standbys[1]), (standbys[1], standbys[0]) })
         {
             await SetAsync(
@@ -53,7 +53,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_node_that_must_not_lead_is_not_waited_for_chosen_or_elected()
+    public async Task A_node_with_no_failover_is_neither_synchronous_nor_chosen_nor_elected()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -80,11 +80,11 @@ public sealed class NodeSettingsTests(MembersLab lab)
             $"{standbys[1]} may take over",
             async () => (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.To == standbys[1]);
 
-        // With one more that must not lead no commit could wait for anybody.
+        // A second no_failover node would leave no synchronous standby.
         var refused = (await lab.Cluster.PrepareAsync(new SetNodeRequest { Name = standbys[1], NoFailover = true }, Token)).Plan.Refusal;
         Assert.Equal(Reason.InvalidConfiguration, refused?.Reason);
 
-        // However well it is, and whoever is lost.
+        // The node is not elected even though it is healthy.
         await lab.WaitForListAsync(primary, "commits wait for the other one", l => l.Names(standbys[1]) && !l.Names(standbys[0]));
         await lab.EndPostmasterAsync(primary, UnixSignal.Kill);
         await lab.WaitUntilSoundAsync();
@@ -97,7 +97,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
     }
 
     [Fact]
-    public async Task What_is_so_already_is_not_written()
+    public async Task An_unchanged_setting_is_not_written()
     {
         await lab.WaitUntilSoundAsync();
         var node = (await lab.Cluster.GetNodesAsync(Token))[^1];
@@ -167,8 +167,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
     }
 
     /// <summary>
-    /// Who leads, on which timeline, and since which revision without a break: its agent begins a term of its own when it begins anew, and
-    /// the key is never gone.
+    /// The leader, its timeline, and the revision since which its key exists. A restarted agent begins a new term without deleting the key.
     /// </summary>
     private async Task<(string? Node, int? Timeline, long? Since)> SeatAsync()
     {

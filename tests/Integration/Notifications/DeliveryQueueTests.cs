@@ -108,7 +108,7 @@ public sealed class DeliveryQueueTests : IAsyncLifetime, INotificationSender
     }
 
     [Fact]
-    public async Task A_condition_that_returns_is_news_again_for_a_receiver_that_was_not_told_of_its_end()
+    public async Task A_recurring_condition_is_sent_again_to_a_receiver_that_was_not_notified_of_its_end()
     {
         var receiver = Receiver with { OnlyProblems = true };
         var queue = new DeliveryQueue(receiver, new("pg01", receiver, Poll.Budget, _store), this, _clock, NullLogger.Instance);

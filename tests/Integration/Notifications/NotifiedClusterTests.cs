@@ -13,7 +13,7 @@ public sealed class NotifiedClusterTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task The_loss_of_the_primarys_host_is_told_once_and_the_logs_show_it_without_secrets()
+    public async Task The_loss_of_the_primary_host_is_notified_once_and_logged_without_secrets()
     {
         using var certificates = new TestCertificates();
         using var web = new WebReceiver { Tls = certificates.Server };

@@ -24,7 +24,7 @@ public sealed class NotifierTests : IDisposable
     private async Task<string?> ErrorOfAsync(NotificationConfig receiver) => (await _sender.SendAsync(receiver, Happened, Token)).Error;
 
     [Fact]
-    public async Task Three_agents_tell_each_event_once_and_in_order_though_the_receiver_fails_at_first()
+    public async Task Three_agents_deliver_each_event_once_and_in_order_although_the_receiver_fails_at_first()
     {
         await using var etcd = await EtcdServer.StartAsync();
         await using var store = etcd.Connect();
@@ -65,7 +65,7 @@ public sealed class NotifierTests : IDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_webhook_that_fails_is_not_followed_elsewhere_and_its_URL_is_not_shown()
+    public async Task A_webhook_follows_no_redirect_and_its_errors_hide_the_URL()
     {
         using var unknown = new TestCertificates();
         using var web = new WebReceiver();
@@ -87,7 +87,7 @@ public sealed class NotifierTests : IDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_mail_gets_no_header_from_its_text_and_a_server_without_TLS_no_password()
+    public async Task Mail_text_cannot_inject_a_header_and_no_password_is_sent_without_TLS()
     {
         using var server = new MailReceiver();
         var mail = Hook with

@@ -10,8 +10,8 @@ using PgCluster.Tests.Integration.Upgrade;
 namespace PgCluster.Tests.Integration.Operations;
 
 /// <summary>
-/// Plan and report of every operation as <c>--json</c> shows them, without their prose: scripts read them, and they stand in people's
-/// history. The tables are the .txt files of this folder; what a run saw lies beside their copies as .seen.
+/// Pins the <c>--json</c> plan and report of every operation, without prose, because scripts and stored histories depend on them. The .txt
+/// files in this folder are the expected output. A run writes .seen files beside their copies.
 /// </summary>
 [Trait("Run", "all")]
 public sealed class PinnedOperationsTests
@@ -29,7 +29,7 @@ public sealed class PinnedOperationsTests
         _configFile = lab.Info.ConfigFile;
         string[] commands =
         [
-            // The weight decides who gets the primary role in the handover.
+            // The weight decides who gets the primary role in the drain.
             "node set pg01 --weight 10", "failover --target pg02 --yes", "restart", "repair pg03 --method Clone --yes",
             "nodes suspend pg03 --why disks --drain",
             "nodes handover pg02",

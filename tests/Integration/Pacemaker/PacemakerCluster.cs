@@ -11,13 +11,13 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>A cluster that a real Pacemaker holds together, with our agents and proxies, for the tests of one class.</summary>
+/// <summary>A cluster managed by a real Pacemaker, with agents and proxies.</summary>
 public sealed class PacemakerCluster : IAsyncLifetime
 {
-    // Corosync, Pacemaker and three servers begin on a machine that may have more to do; 25 s on one that has not.
+    // Allows for a busy machine. Corosync, Pacemaker and three servers start in 25 s on an idle one.
     internal static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
 
-    /// <summary>Pacemaker moves in 3 to 12 s on a machine that does nothing else, and this one has more to do.</summary>
+    /// <summary>A move takes 3 to 12 s on an idle machine, and longer during tests.</summary>
     private static readonly Dictionary<string, string> Unhurried = new()
     {
         ["failover.migrate_timeout"] = "40s",
@@ -44,7 +44,7 @@ public sealed class PacemakerCluster : IAsyncLifetime
     {
         if (!PacemakerLab.IsPossible)
         {
-            // Each test says so itself.
+            // Each test reports its own skip.
             return;
         }
 
@@ -73,13 +73,11 @@ public sealed class PacemakerCluster : IAsyncLifetime
         }
     }
 
-    /// <summary>The primary's name.</summary>
     public async Task<string> PrimaryAsync() =>
         (await Cluster.GetNodesAsync(Token)).Single(n => n is { Role: NodeRole.Primary, State: NodeState.Running }).Name;
 
     /// <summary>
-    /// Until Pacemaker, agents, poolers and the store agree: one primary, the others stream from it, one may take over, nothing is left
-    /// over.
+    /// Waits until Pacemaker, agents, poolers and etcd agree on one primary with streaming standbys, a failover candidate and no leftovers.
     /// </summary>
     public async Task WaitUntilSoundAsync()
     {
@@ -95,19 +93,18 @@ public sealed class PacemakerCluster : IAsyncLifetime
         }
     }
 
-    /// <summary>Until something is so.</summary>
     public static Task WaitUntilAsync(string what, Func<Task<bool>> condition) => Poll.UntilAsync(what, condition, Patience);
 
-    /// <summary>Until a check of the cluster says so, or the other condition holds.</summary>
+    /// <summary>Waits until a check or a node matches its condition.</summary>
     public Task WaitUntilSaidAsync(string what, Func<PreflightCheck, bool> said, Func<ClusterNode, bool>? or = null) => WaitUntilAsync(
         what, async () => (await Cluster.CheckAsync(Token)).Any(said) || (or is not null && (await Cluster.GetNodesAsync(Token)).Any(or)));
 
-    /// <summary>Until the store has that node's address as the primary's.</summary>
+    /// <summary>Waits until etcd publishes that node as the primary.</summary>
     public Task WaitUntilPublishedAsync(string node) =>
         WaitUntilAsync(
             $"{node} is published as the primary", async () => (await Store.GetAsync("/master", Token))?.Value == Hosts.Host(node).Address);
 
-    /// <summary>What keeps the cluster from being sound; empty when nothing does.</summary>
+    /// <summary>The reasons why the cluster is unhealthy; empty if it is healthy.</summary>
     public async Task<string> AmissAsync()
     {
         var (roles, why) = await Hosts.LookAsync(Token);
@@ -138,7 +135,6 @@ public sealed class PacemakerCluster : IAsyncLifetime
         return string.Join("; ", amiss);
     }
 
-    /// <summary>A planned failover; what it came to.</summary>
     public async Task<OperationReport> FailOverAsync(FailoverRequest request) =>
         await (await Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
@@ -156,7 +152,6 @@ public sealed class PacemakerCluster : IAsyncLifetime
         return Convert.ToString(await command.ExecuteScalarAsync(Token), CultureInfo.InvariantCulture)!;
     }
 
-    /// <summary>A client of a pooler.</summary>
     public async Task<NpgsqlConnection> ConnectAsync(string pooler)
     {
         var found = Config.Poolers.Single(p => p.Name == pooler);

@@ -14,11 +14,11 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     [Theory]
     [InlineData(2)]
     [InlineData(10, Traits = ["Run", "soak"])]
-    public async Task Failovers_under_sixteen_writers_go_unnoticed_and_leave_nothing(int failovers)
+    public async Task Failovers_under_sixteen_writers_cause_no_client_error_and_leave_no_constraint(int failovers)
     {
         await cluster.WaitUntilSoundAsync();
 
-        // They rest between commits: Pacemaker's scripts share two cores with them here, and what is looked for is an error, not a load.
+        // The writers sleep between commits, because they share two cores with Pacemaker's scripts and only need to detect errors.
         await using var meter = await WriteGapMeter.StartAsync(
             new WriteGapOptions { Uri = cluster.ClientUri, Writers = 16, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
         for (var i = 0; i < failovers; i++)
@@ -35,7 +35,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
             await cluster.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(2), null, Token);
             Assert.Contains((await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Candidates, c => c.Eligible);
 
-            // Without constraint, lock file and failures, all streaming: as it is when the report is there.
+            // The report implies that all standbys stream, and that no constraint, lock file or failure remains.
             await cluster.WaitUntilSoundAsync();
         }
 
@@ -47,7 +47,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task Etcd_names_the_primary_and_every_pooler_leads_to_it()
+    public async Task Etcd_names_the_primary_and_every_pooler_points_to_it()
     {
         await cluster.WaitUntilSoundAsync();
         var address = cluster.Hosts.Host(await cluster.PrimaryAsync()).Address;
@@ -60,7 +60,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task An_open_transaction_stops_a_failover_and_the_same_client_goes_on_after_the_next()
+    public async Task An_open_transaction_blocks_a_failover_and_its_client_survives_the_next_one()
     {
         await cluster.WaitUntilSoundAsync();
         var primary = await cluster.PrimaryAsync();
@@ -81,7 +81,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
             Assert.Equal((OperationOutcome.RolledBack, Reason.PauseTimeout), (refused.Outcome, refused.ErrorReason));
         }
 
-        // Nothing was asked of Pacemaker, and nobody waits.
+        // Pacemaker received no request, and no client is waiting.
         Assert.Equal("", await cluster.AmissAsync());
         Assert.Equal(cluster.Hosts.Host(primary).Address, await cluster.ReachAsync("app"));
         await using (var end = new NpgsqlCommand("INSERT INTO it_open VALUES (2); ROLLBACK", client))
@@ -108,7 +108,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
         var operation = await usual.PrepareAsync(request, Token);
         var began = TimeProvider.System.GetTimestamp();
 
-        // Whatever becomes of it on a machine that is busy: it has paused.
+        // The failover may fail on a busy machine. Only its pause matters.
         var first = await operation.RunAsync(null, Token);
         Assert.Contains(first.Steps, s => s is { Name: "pause", Phase: StepPhase.Run, Succeeded: true });
 

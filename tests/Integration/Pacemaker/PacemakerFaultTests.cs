@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>What becomes of a cluster under a real Pacemaker when something is lost: whatever it is, nobody stays paused.</summary>
+/// <summary>Faults under a real Pacemaker. None may leave a pooler paused.</summary>
 [Collection(PacemakerGroup.Name)]
 [Trait("Run", "all")]
 public sealed class PacemakerFaultTests(PacemakerCluster cluster)
@@ -15,7 +15,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     [Trait("Run", "soak")]
     [InlineData("recheck")]
     [InlineData("move")]
-    public async Task A_synchronous_standby_that_vanishes_after_the_look_rolls_the_failover_back_and_everyone_is_resumed(string step)
+    public async Task Losing_the_synchronous_standby_after_planning_rolls_the_failover_back_and_resumes_the_poolers(string step)
     {
         await cluster.WaitUntilSoundAsync();
         var from = await cluster.PrimaryAsync();
@@ -40,7 +40,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task A_move_that_takes_too_long_is_taken_back_and_whoever_is_the_primary_then_serves()
+    public async Task A_move_that_times_out_is_undone_and_the_resulting_primary_serves_clients()
     {
         await cluster.WaitUntilSoundAsync();
         await using var meter = await Failover.ClusterLab.StartWritersAsync(cluster.ClientUri, 2);
@@ -61,7 +61,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
             && s.Detail.Replace("is still ", "is ", StringComparison.Ordinal)
                 .Contains($"; {report.NewPrimary} is the primary", StringComparison.Ordinal));
 
-        // What Pacemaker had begun it may bring to its end after that.
+        // Pacemaker may still complete the transition that it has begun.
         await cluster.WaitUntilSoundAsync();
         await AssertServedByAsync(await cluster.PrimaryAsync());
         var gap = await meter.StopAsync(CancellationToken.None);
@@ -70,7 +70,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task A_target_whose_host_loses_its_power_during_the_promotion_leaves_nobody_paused()
+    public async Task A_power_cut_of_the_target_during_promotion_leaves_no_pooler_paused()
     {
         await cluster.WaitUntilSoundAsync();
         var operation = await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token);
@@ -91,7 +91,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
             await cluster.Hosts.BootAsync(plan.To!, Token);
         }
 
-        // Who was demoted before anybody was promoted is Pacemaker's to start again, and a person's where it does not.
+        // Pacemaker should restart a server that was demoted before any promotion. Otherwise an operator must.
         await cluster.Hosts.WaitUntilOnlineAsync(plan.To!, PacemakerCluster.Patience, Token);
         foreach (var node in cluster.Config.Nodes)
         {
@@ -103,7 +103,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task Pacemaker_stopped_on_one_node_keeps_nobody_from_moving_the_primary()
+    public async Task A_failover_succeeds_while_Pacemaker_is_stopped_on_one_node()
     {
         await cluster.WaitUntilSoundAsync();
         var bystander = (await cluster.Cluster.GetNodesAsync(Token))
@@ -188,7 +188,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
             await cluster.Hosts.BootAsync(from, Token);
         }
 
-        // Its agent starts it again where nothing of its own is in the way, and says that it needs a repair where there is.
+        // The agent restarts the server unless it has diverged, in which case it reports that a repair is needed.
         await cluster.Hosts.WaitUntilOnlineAsync(from, PacemakerCluster.Patience, Token);
         await cluster.WaitUntilSaidAsync(
             "the lost server is back, or has to be repaired",
@@ -206,18 +206,17 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     [Theory]
     [InlineData(RepairMethod.Rewind)]
     [InlineData(RepairMethod.Clone, Traits = ["Run", "soak"])]
-    public async Task A_server_with_writes_of_its_own_is_brought_back_by_its_repair(RepairMethod method)
+    public async Task A_diverged_server_rejoins_after_a_repair(RepairMethod method)
     {
         await cluster.WaitUntilSoundAsync();
         var from = await cluster.PrimaryAsync();
         await MakeDivergeAsync(from);
 
-        // The resource agent leaves no lock file where a server was the last one of its partition: it is started then, and can stream from
-        // nobody.
+        // The resource agent leaves no lock file on the last server of a partition. That server starts but cannot stream.
         await cluster.WaitUntilSaidAsync($"{from} is said not to stream", c => DoesNotStream(c, from));
         await RepairAsync(new RepairRequest { Node = from, Method = method });
 
-        // Whom it streams from is the resource agent's to say, at the next change of the primary too.
+        // The resource agent chooses the upstream, also at the next failover.
         Assert.Equal("t", await cluster.Hosts.QueryAsync(
             from, "select count(*) = 0 from pg_file_settings where name = 'primary_conninfo' and sourcefile like '%postgresql.auto.conf'",
             Token));
@@ -229,7 +228,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task Without_quorum_nothing_is_asked_of_Pacemaker_and_nobody_is_paused()
+    public async Task Without_quorum_a_failover_is_refused_and_no_pooler_is_paused()
     {
         await cluster.WaitUntilSoundAsync();
         var primary = await cluster.PrimaryAsync();
@@ -262,7 +261,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
             }
         }
 
-        // What Pacemaker has counted as failures while it had no quorum is a person's to forget.
+        // An operator must clear the failures that Pacemaker counted without quorum.
         await cluster.Hosts.WaitUntilOnlineAsync(primary, PacemakerCluster.Patience, Token);
         await cluster.Hosts.WaitUntilSoundAsync(PacemakerCluster.Patience, Token);
         await cluster.Hosts.CleanUpAsync(cluster.Hosts.Host(primary), null, Token);
@@ -281,7 +280,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         await cluster.WaitUntilSoundAsync();
     }
 
-    /// <summary>A check that says so of a server that runs.</summary>
+    /// <summary>True if the check reports that a running server does not stream.</summary>
     private static bool DoesNotStream(PreflightCheck check, string node) =>
         check is { Name: "StandbyStreams", Status: CheckStatus.Failed } && check.Evidence.Contains(node, StringComparison.Ordinal)
         && !check.Evidence.Contains("not respond", StringComparison.Ordinal);
@@ -291,7 +290,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     {
         var next = (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n.SyncState == SyncState.Sync).Name;
 
-        // Whoever takes its place last: what that one has the others may have, and not more.
+        // The successor is disconnected last, so that no other standby has more WAL.
         foreach (var other in cluster.Config.Nodes.Select(n => n.Name).Where(n => n != from).OrderBy(n => n == next))
         {
             await cluster.Hosts.Network.CutAsync(cluster.Hosts.Host(from), cluster.Hosts.Host(other));
@@ -299,7 +298,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
 
         try
         {
-            // Without waiting for anybody: it has not noticed yet, and is about to be stopped.
+            // Commits locally, before the primary notices the partition and is stopped.
             await cluster.Hosts.QueryAsync(from, "set synchronous_commit = local; create table nobody_has as select 1", Token);
             await cluster.WaitUntilPublishedAsync(next);
 
@@ -316,7 +315,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         await cluster.Hosts.WaitUntilOnlineAsync(from, PacemakerCluster.Patience, Token);
     }
 
-    /// <summary>Every pooler is there, not paused, and leads to that node.</summary>
+    /// <summary>Asserts that every pooler is active and points to that node.</summary>
     private async Task AssertServedByAsync(string node, string? without = null)
     {
         var address = cluster.Hosts.Host(node).Address;

@@ -6,7 +6,6 @@ namespace PgCluster.Tests.Integration.Pacemaker;
 /// <summary>Hosts for a real Pacemaker; where there can be none the test says so and is skipped.</summary>
 internal static class PacemakerLab
 {
-    /// <summary>Whether there can be a Pacemaker here.</summary>
     public static bool IsPossible => WhyNot() is null;
 
     /// <summary>Skips the test that calls this where Pacemaker cannot be had, with what is missing.</summary>
@@ -18,7 +17,7 @@ internal static class PacemakerLab
         }
     }
 
-    /// <summary>Makes the network of the hosts; whoever calls this takes it away.</summary>
+    /// <summary>Creates the host network. The caller must remove it.</summary>
     public static async Task<HostNetwork> MakeHostsAsync(CancellationToken cancellationToken)
     {
         SkipUnlessPossible();

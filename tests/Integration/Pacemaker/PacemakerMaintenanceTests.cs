@@ -32,7 +32,7 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task A_suspension_ends_by_itself_and_maintenance_with_it()
+    public async Task Maintenance_mode_ends_when_the_suspension_expires()
     {
         await cluster.WaitUntilSoundAsync();
         await cluster.Cluster.SuspendAsync(TimeSpan.FromSeconds(8), "patching", Me, force: false, Token);
@@ -41,7 +41,7 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task Maintenance_mode_that_somebody_else_began_is_left_to_him()
+    public async Task Resuming_does_not_end_a_maintenance_mode_that_was_enabled_externally()
     {
         await cluster.WaitUntilSoundAsync();
         var host = cluster.Hosts.DatabaseHosts[0];

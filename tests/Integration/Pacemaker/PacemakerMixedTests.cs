@@ -10,8 +10,8 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Pacemaker;
 
 /// <summary>
-/// A real Pacemaker whose nodes are on their way from pgsql-cluster-manager to us: one agent is ours, the others speak its service only,
-/// and its supervise and proxies are beside them.
+/// A Pacemaker cluster in migration from pgsql-cluster-manager (pgcm). One node has a PgCluster agent. The others have only pgcm's service,
+/// supervise and proxy.
 /// </summary>
 [Collection(PacemakerGroup.Name)]
 [Trait("Run", "all")]
@@ -20,7 +20,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task With_one_agent_of_ours_the_primary_moves_to_a_node_of_theirs_and_away_from_it_again()
+    public async Task With_one_PgCluster_agent_the_primary_moves_to_a_pgcm_node_and_away_again()
     {
         await cluster.WaitUntilSoundAsync();
         var primary = await cluster.PrimaryAsync();
@@ -49,7 +49,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
                 there.Steps,
                 s => s.Name == "repoint" && s.Detail.Contains("not confirmed for", StringComparison.Ordinal));
 
-            // The primary's agent is theirs now: only Pacemaker says who is what, and nobody removes the lock file that it leaves.
+            // The primary has a pgcm agent here, so only Pacemaker reports the roles, and no agent removes its lock file.
             await PacemakerCluster.WaitUntilAsync(
                 "somebody is synchronous", async () => (await half.Cluster.GetNodesAsync(Token)).Any(n => n.SyncState == SyncState.Sync));
             var plan = (await half.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan;
@@ -85,8 +85,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
     }
 
     /// <summary>
-    /// The nodes that are pgsql-cluster-manager's still: our agents and proxies there are stopped, and stand-ins of its agent, its
-    /// supervise and its proxy are there instead until it is disposed.
+    /// Replaces the agents and proxies of some nodes with imitations of pgcm's agent, supervise and proxy until disposal.
     /// </summary>
     private sealed class HalfWay : IAsyncDisposable
     {
@@ -171,7 +170,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
             _work.AddRange(_theirs.Select(node => ProxyAsync(config.Poolers.Single(p => p.Node == node))));
         }
 
-        /// <summary>Writes the host of whoever has the latest data into the key, when that is another than before.</summary>
+        /// <summary>Writes the host with the latest data to the key whenever that host changes.</summary>
         private async Task SuperviseAsync(string node)
         {
             var last = "";
@@ -190,7 +189,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
                 }
                 catch (PgClusterException)
                 {
-                    // It logs that, and goes on.
+                    // pgcm logs the error and continues.
                 }
 
                 await Task.Delay(TimeSpan.FromSeconds(1), _stop.Token);

@@ -12,9 +12,7 @@ using PgcmClient = PgCluster.Protos.Pgcm.Failover.FailoverClient;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>
-/// Our agents under pgsql-cluster-manager's client, over a real Pacemaker: the same calls in the same order as its pipeline makes them.
-/// </summary>
+/// <summary>Calls the agents of a real Pacemaker cluster in the same order as the client of pgsql-cluster-manager (pgcm).</summary>
 [Collection(PacemakerGroup.Name)]
 [Trait("Run", "all")]
 public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
@@ -33,7 +31,7 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task Agents_on_its_configuration_file_serve_its_client_in_plain_text()
+    public async Task Agents_with_a_pgcm_configuration_file_serve_the_pgcm_client_without_TLS()
     {
         await cluster.WaitUntilSoundAsync();
         var ours = await File.ReadAllTextAsync(cluster.Hosts.ConfigFile, Token);
@@ -42,7 +40,7 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
         {
             await FailOverAsItsClientAsync([.. cluster.Config.Nodes.Select(n => GrpcConnection.Open(new Uri($"http://{PgcmOf(n)}")))]);
 
-            // Nothing else is to be had there.
+            // That port offers no other service.
             using var open = GrpcConnection.Open(new Uri($"http://{PgcmOf(cluster.Config.Nodes[0])}"));
             var refused = await Assert.ThrowsAsync<RpcException>(
                 () => new NodeAgent.NodeAgentClient(open).GetStatusAsync(new GetStatusRequest(), cancellationToken: Token).ResponseAsync);
@@ -82,7 +80,7 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
             await Task.WhenAll(agents.Select(a => CallAsync(a, a => a.resumeAsync(new Empty(), cancellationToken: Token))));
         }
 
-        // What that client leaves to a person, our agents do.
+        // The agents do the cleanup that pgcm leaves to an operator.
         await cluster.WaitUntilSoundAsync();
         Assert.Equal(next.Name, await cluster.PrimaryAsync());
         var gap = await meter.StopAsync(CancellationToken.None);
@@ -97,7 +95,7 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
     private static HostPort PgcmOf(NodeConfig node) => new(node.Host, 8080);
 
     /// <summary>
-    /// The cluster in that product's keys, with tables of ours for what it has no word for. The data directory is Pacemaker's to say.
+    /// The configuration in pgcm's format, with PgCluster tables for options that it lacks. Pacemaker supplies the data directory.
     /// </summary>
     private static string AsItsFile(ClusterConfig config)
     {
@@ -119,7 +117,7 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
 
     private async Task RestartAgentsOnAsync(string configuration)
     {
-        // In place: it stays the agents' own to read.
+        // Writing in place keeps the file readable by the agents.
         await File.WriteAllTextAsync(cluster.Hosts.ConfigFile, configuration, Token);
         foreach (var unit in cluster.Config.Nodes.Select(n => cluster.Hosts.Unit("agent-" + n.Name)))
         {

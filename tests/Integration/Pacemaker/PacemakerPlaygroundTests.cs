@@ -10,7 +10,7 @@ using PgCluster.Tests.Integration.Playground;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>A playground with Pacemaker: that it is reached from here, that there is one, and that nothing of it stays.</summary>
+/// <summary>A Pacemaker playground is reachable, is limited to one per machine, and is removed completely.</summary>
 [Collection(PacemakerPlaygroundGroup.Name)]
 [Trait("Run", "soak")]
 public sealed class PacemakerPlaygroundTests : IAsyncDisposable
@@ -32,7 +32,7 @@ public sealed class PacemakerPlaygroundTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Fact]
-    public async Task It_serves_and_goes_without_a_trace()
+    public async Task A_playground_serves_clients_and_is_removed_completely()
     {
         PacemakerLab.SkipUnlessPossible();
         var name = _lab.NewName();
@@ -88,7 +88,7 @@ public sealed class PacemakerPlaygroundTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task One_that_fails_midway_leaves_nothing()
+    public async Task A_failed_creation_leaves_nothing_behind()
     {
         PacemakerLab.SkipUnlessPossible();
         var name = _lab.NewName();

@@ -4,9 +4,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Pacemaker;
 
-/// <summary>
-/// Agents under a real Pacemaker that are followed by others, with certificates, while clients write. Two minutes, so only when asked for.
-/// </summary>
+/// <summary>In-place upgrades under a real Pacemaker, with TLS and writers. It takes two minutes, so it runs only on request.</summary>
 [Collection(PacemakerPlaygroundGroup.Name)]
 [Trait("Run", "all")]
 public sealed class PacemakerUpgradeTests
@@ -15,7 +13,7 @@ public sealed class PacemakerUpgradeTests
 
     [Fact(Explicit = true)]
     [Trait("Run", "soak")]
-    public async Task Every_daemon_is_followed_and_Pacemaker_and_clients_notice_nothing()
+    public async Task Upgrading_every_daemon_affects_neither_Pacemaker_nor_clients()
     {
         var network = await PacemakerLab.MakeHostsAsync(Token);
         var directory = Path.Combine(Path.GetTempPath(), "pgcluster-" + Guid.NewGuid().ToString("N")[..8]);

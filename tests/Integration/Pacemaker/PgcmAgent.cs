@@ -17,8 +17,8 @@ using PgcmService = PgCluster.Protos.Pgcm.Failover;
 namespace PgCluster.Tests.Integration.Pacemaker;
 
 /// <summary>
-/// A stand-in for pgsql-cluster-manager's agent on the wire: plain text, its own service and no other, and its ways: whole seconds, a
-/// timeout of 0 that is over at once, an expiry of 0 that never comes, and one that belongs to no pause.
+/// Imitates the agent of pgsql-cluster-manager: no TLS, one service, and durations in whole seconds. A timeout of 0 expires immediately, an
+/// expiry of 0 never does, and an expiry is not tied to its pause.
 /// </summary>
 internal sealed class PgcmAgent : IAsyncDisposable
 {
@@ -28,7 +28,7 @@ internal sealed class PgcmAgent : IAsyncDisposable
 
     private PgcmAgent(WebApplication app, PgBouncerConsole console) => (_app, _console) = (app, console);
 
-    /// <summary>What it was asked, in order: the method, and of a pause its two numbers.</summary>
+    /// <summary>The received calls in order. A pause includes its timeout and expiry.</summary>
     public IReadOnlyList<string> Calls => [.. _calls];
 
     public HostPort Address { get; private set; } = null!;

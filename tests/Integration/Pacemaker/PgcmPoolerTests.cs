@@ -18,8 +18,7 @@ using PgCluster.Tests.Integration.PgBouncer;
 namespace PgCluster.Tests.Integration.Pacemaker;
 
 /// <summary>
-/// A real PgBouncer that pgsql-cluster-manager's agent keeps, paused and resumed by our client; with TLS configured for ours that agent has
-/// none yet.
+/// Pauses and resumes a real PgBouncer through the agent of pgsql-cluster-manager, which has no TLS even if the cluster does.
 /// </summary>
 [Collection(PgBouncerGroup.Name)]
 [SupportedOSPlatform("linux")]
@@ -30,7 +29,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Its_pooler_is_paused_and_resumed_in_whole_seconds_and_what_cannot_be_known_is_said(bool tls)
+    public async Task A_pgcm_pooler_is_paused_in_whole_seconds_and_its_state_is_reported_as_assumed(bool tls)
     {
         using var certificates = new TestCertificates(IPAddress.Loopback);
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
@@ -50,13 +49,13 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         Assert.True(await keeper.ResumeAsync("op1", Token));
         await AssertPausedAsync(bouncer, false);
 
-        // Its proxy tells nobody when it has re-pointed it.
+        // pgcm's proxy does not report when it has repointed the pooler.
         Assert.False(await keeper.ConfirmTargetAsync(new PoolerTarget(new PrimaryAddress("10.0.0.2", 5432)), Token));
         Assert.Equal(["pause 30 300", "resume"], agent.Calls.Where(c => c != "health_check"));
     }
 
     [Fact]
-    public async Task A_pause_of_less_than_a_second_has_its_belt_and_one_that_is_not_reached_is_lifted()
+    public async Task A_subsecond_pause_is_rounded_up_and_a_pause_that_times_out_is_lifted()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, poolMode: "session");
         await using var agent = await PgcmAgent.StartAsync(IPAddress.Loopback, bouncer.Console());
@@ -82,7 +81,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task It_is_remembered_and_its_successor_of_ours_is_noticed()
+    public async Task A_pgcm_agent_is_remembered_and_its_replacement_by_a_PgCluster_agent_is_detected()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         var agent = await PgcmAgent.StartAsync(IPAddress.Loopback, bouncer.Console());
@@ -98,7 +97,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
                 () => new GrpcPacemakerAgent(peers.Agent("pg01")).ClearMoveAsync(Token))).Reason);
         }
 
-        // Each look asks for ours first; an order between looks loses no time with that.
+        // Each probe tries the PgCluster agent first. A command between probes does not.
         var asked = agent.Calls.Count;
         await keeper.ResumeAsync(null, Token);
         Assert.Equal("resume", Assert.Single(agent.Calls.Skip(asked)));
@@ -115,7 +114,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task An_agent_of_ours_that_does_not_answer_as_it_should_is_not_taken_for_theirs()
+    public async Task A_failing_PgCluster_agent_is_not_mistaken_for_a_pgcm_agent()
     {
         using var certificates = new TestCertificates(IPAddress.Loopback);
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
@@ -136,7 +135,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Where_Pacemaker_is_not_the_manager_nobody_is_taken_for_it()
+    public async Task No_pgcm_agent_is_contacted_unless_Pacemaker_is_the_manager()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var agent = await PgcmAgent.StartAsync(IPAddress.Loopback, bouncer.Console());
@@ -153,7 +152,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
     private static TlsConfig Tls(TestCertificates certificates) =>
         new() { CaFile = certificates.CaFile, CertFile = certificates.Client.CertFile!, KeyFile = certificates.Client.KeyFile! };
 
-    /// <summary>Of a node where nobody listens for our agent yet.</summary>
+    /// <summary>The configuration of a node without a PgCluster agent.</summary>
     private static ClusterConfig Config(PgBouncerServer bouncer, HostPort pgcm, TestCertificates? certificates)
     {
         var agent = new HostPort("127.0.0.1", ServerProcess.FreePort());

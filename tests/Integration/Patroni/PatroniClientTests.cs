@@ -83,7 +83,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_switchover_that_Patroni_refuses_is_rolled_back_without_a_client_error()
+    public async Task A_planned_failover_that_Patroni_refuses_is_rolled_back_without_a_client_error()
     {
         var primary = await PatroniLab.UntilHealthyAsync(lab.Cluster);
         await using var writers = await lab.StartWritersAsync();
@@ -152,7 +152,7 @@ public sealed class PatroniClientTests(PatroniLab lab) : IClassFixture<PatroniLa
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task What_Patroni_owns_is_refused_with_its_command()
+    public async Task An_operation_that_belongs_to_Patroni_is_refused_with_its_patronictl_command()
     {
         await RefusedAsync("restart", lab.Cluster.PrepareAsync(new RestartRequest(), Token));
         await RefusedAsync("reinit", lab.Cluster.PrepareAsync(new RepairRequest { Node = "pg02" }, Token));

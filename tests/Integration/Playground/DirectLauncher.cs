@@ -2,7 +2,7 @@ using PgCluster.Playground;
 
 namespace PgCluster.Tests.Integration.Playground;
 
-/// <summary>Starts the servers itself, without agents: what a playground does apart from them.</summary>
+/// <summary>Starts the servers directly, to test a playground without agents.</summary>
 internal sealed class DirectLauncher : IPlaygroundLauncher
 {
     public bool StartsAgents => false;

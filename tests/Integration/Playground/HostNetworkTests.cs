@@ -4,9 +4,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Playground;
 
-/// <summary>
-/// Hosts made of namespaces: what they share and what not, how they are cut off, frozen and switched off, and that nothing of them stays.
-/// </summary>
+/// <summary>Namespace hosts: isolation, partitions, freezes, power cuts and cleanup.</summary>
 public sealed class HostNetworkTests : IAsyncLifetime
 {
     private readonly string _base = Directory.CreateTempSubdirectory("pgc-hosts-").FullName;
@@ -37,7 +35,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Only_root_may_make_them()
+    public async Task Only_root_may_create_a_host_network()
     {
         Assert.SkipWhen(OsAccount.IsRoot, "not applicable: this is root");
         var error = await Assert.ThrowsAsync<PgClusterException>(
@@ -70,7 +68,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Who_loses_his_parent_is_reaped_and_who_ends_at_once_is_an_error()
+    public async Task An_orphan_is_reaped_and_a_program_that_fails_to_start_is_an_error()
     {
         SkipUnlessRoot();
         var host = await Network.AddAsync(new HostOptions("one"), Token);
@@ -94,7 +92,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_cut_holds_in_the_direction_it_was_made_for_until_it_is_healed()
+    public async Task A_partition_blocks_only_its_direction_until_it_is_healed()
     {
         SkipUnlessRoot();
         var (one, two, three) = (
@@ -174,7 +172,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_full_disk_is_full()
+    public async Task A_write_beyond_the_disk_size_fails()
     {
         SkipUnlessRoot();
         var host = await Network.AddAsync(new HostOptions("one") { DiskMegabytes = 16 }, Token);
@@ -185,7 +183,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Another_of_the_same_name_begins_with_an_empty_disk()
+    public async Task A_new_host_with_a_reused_name_has_an_empty_disk()
     {
         SkipUnlessRoot();
         var first = await Network.AddAsync(new HostOptions("one"), Token);
@@ -204,7 +202,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_set_whose_maker_is_gone_is_taken_away_by_the_next_and_a_living_one_is_not()
+    public async Task A_new_network_removes_abandoned_networks_and_keeps_those_in_use()
     {
         SkipUnlessRoot();
         var abandoned = await HostNetwork.CreateAsync(new HostNetworkOptions { BaseDirectory = _base }, TimeProvider.System, Token);
@@ -232,7 +230,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Nothing_of_a_set_is_seen_outside_or_stays()
+    public async Task A_network_is_invisible_from_outside_and_is_removed_completely()
     {
         SkipUnlessRoot();
         var set = await HostNetwork.CreateAsync(new HostNetworkOptions { BaseDirectory = _base }, TimeProvider.System, Token);
@@ -262,7 +260,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
     private static async Task<string> ShellAsync(NamespaceHost host, string script, params string[] arguments) =>
         (await host.RunAsync(new ProgramCommand("/bin/sh", ["-ec", script, "sh", .. arguments]), Token)).Trim();
 
-    /// <summary>Who hears whom: each host listens for datagrams while each of these pairs sends several.</summary>
+    /// <summary>Sends datagrams between each pair of hosts, and asserts which ones arrive.</summary>
     private async Task AssertHeardAsync((NamespaceHost From, NamespaceHost To)[] heard, (NamespaceHost From, NamespaceHost To)[] lost)
     {
         var round = Guid.NewGuid().ToString("N")[..6];
@@ -280,7 +278,7 @@ public sealed class HostNetworkTests : IAsyncLifetime
 
         await Poll.UntilAsync("all that should be heard is", async () =>
         {
-            // What is lost is sent first: when the rest has arrived it would have, too.
+            // The blocked pairs send first, so their datagrams would have arrived before the others.
             foreach (var (from, to) in lost.Concat(heard))
             {
                 await SayAsync(from, to, $"{round} {from.Name}");

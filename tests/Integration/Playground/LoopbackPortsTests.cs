@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Integration.Playground;
 public sealed class LoopbackPortsTests
 {
     [Fact]
-    public async Task No_port_is_handed_out_twice_while_its_taker_lives()
+    public async Task A_reserved_port_is_not_allocated_twice()
     {
         using var first = new LoopbackPorts();
         using var second = new LoopbackPorts();
@@ -23,7 +23,7 @@ public sealed class LoopbackPortsTests
     }
 
     [Fact]
-    public void A_port_somebody_listens_on_or_that_is_spoken_for_is_left_out()
+    public void A_port_that_is_in_use_or_reserved_is_skipped()
     {
         using var ports = new LoopbackPorts();
         var all = Enumerable.Range(20_000, 45_000).ToHashSet();

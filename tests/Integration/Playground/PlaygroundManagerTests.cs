@@ -19,7 +19,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
     [InlineData(3, 1, true)]
     [InlineData(2, 3, false, Traits = ["Run", "all"])]
     [InlineData(1, 1, true, Traits = ["Run", "all"])]
-    public async Task A_playground_comes_up_serves_and_goes_without_a_trace(int nodes, int etcdMembers, bool synchronous)
+    public async Task A_playground_starts_serves_clients_and_is_removed_completely(int nodes, int etcdMembers, bool synchronous)
     {
         var name = _lab.NewName();
         var said = new List<string>();
@@ -49,7 +49,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
         Assert.Equal(
             "on,on", await QueryAsync(info.Servers[0].Uri, "SELECT current_setting('fsync') || ',' || current_setting('wal_log_hints')"));
 
-        // Whoever has seen the application's URI is no superuser, and nothing that would make one can be read by others.
+        // The application's URI gives no superuser access, and other users cannot read the superuser's credentials.
         var password = new Uri(info.Servers[0].Uri).UserInfo.Split(':')[1];
         foreach (var uri in info.Servers.Select(server => server.Uri).Append(info.ClientUri))
         {
@@ -83,7 +83,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
     }
 
     [Fact]
-    public async Task After_a_kill_of_everything_it_still_goes_without_a_trace()
+    public async Task A_playground_whose_processes_were_killed_is_removed_completely()
     {
         var info = await CreateAsync();
         var everything = PlaygroundLab.Everything(info);
@@ -102,7 +102,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Killed_postmasters_and_frozen_processes_are_taken_away_too()
+    public async Task Removal_cleans_up_killed_postmasters_and_frozen_processes()
     {
         var info = await CreateAsync();
         var postmaster = ProcessIdentity.Find(info.Servers[0].Pid)!.Value;
@@ -122,7 +122,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Two_at_once_share_nothing_and_go_one_by_one()
+    public async Task Two_playgrounds_share_nothing_and_are_removed_independently()
     {
         var both = await Task.WhenAll(CreateAsync(), CreateAsync());
         Assert.Empty(both[0].Processes.Select(p => p.Pid).Intersect(both[1].Processes.Select(p => p.Pid)));
@@ -155,7 +155,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
     }
 
     [Fact]
-    public async Task The_same_name_twice_is_an_error_and_the_first_goes_on()
+    public async Task A_duplicate_name_is_an_error_and_the_first_playground_keeps_running()
     {
         var info = await CreateAsync();
         var error = await Assert.ThrowsAsync<PgClusterException>(
@@ -213,7 +213,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Agents_are_started_as_agreed_without_the_callers_variables()
+    public async Task Agents_get_the_expected_arguments_and_not_the_variables_of_the_caller()
     {
         const string Script = """
             #!/bin/sh
@@ -253,7 +253,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_budget_that_is_over_names_what_was_waited_for()
+    public async Task A_timeout_error_names_the_last_step()
     {
         var name = _lab.NewName();
         var time = new HeldTime(TimeSpan.FromSeconds(77));
@@ -305,7 +305,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task What_was_started_but_not_written_down_goes_and_a_recycled_pid_stays()
+    public async Task Cleanup_stops_an_unrecorded_process_and_spares_a_recycled_pid()
     {
         var name = _lab.NewName();
         var unwritten = 0;
@@ -347,7 +347,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
     }
 
     [Fact]
-    public async Task A_missing_program_is_named_with_its_package_before_anything_is_made()
+    public async Task A_missing_program_is_reported_with_its_package_before_anything_is_created()
     {
         var empty = Directory.CreateTempSubdirectory("pgc-path-");
         try
@@ -372,7 +372,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
     }
 
     [Fact]
-    public async Task A_missing_agent_or_an_overlong_path_is_said_before_anything_is_made()
+    public async Task A_missing_agent_or_an_overlong_path_is_reported_before_anything_is_created()
     {
         var name = _lab.NewName();
         var missing = await Assert.ThrowsAsync<PgClusterException>(() => new PlaygroundManager(_lab.Base).CreateAsync(

@@ -64,7 +64,7 @@ public sealed class BackupLocationTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData("")]
     [InlineData("pg_wal")]
-    public async Task A_mount_point_is_filled_anew_also_after_an_agent_died_between_two_renames(string name)
+    public async Task A_mount_point_is_reinitialized_even_after_an_agent_died_between_two_renames(string name)
     {
         Assert.SkipUnless(OsAccount.IsRoot, "only root can mount");
         await _lab.StartAsync("", "pg01", "pg02");

@@ -17,7 +17,7 @@ public sealed class DeposedMarkTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Fact]
-    public async Task It_accepts_no_write_and_can_lead_again_on_its_timeline()
+    public async Task A_deposed_primary_accepts_no_write_and_can_become_the_primary_again_on_its_timeline()
     {
         await _lab.StartAsync("", "pg01");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100) AS id");
@@ -35,7 +35,7 @@ public sealed class DeposedMarkTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Its_own_WAL_is_still_rewound(bool crashed)
+    public async Task The_diverged_WAL_of_a_deposed_primary_is_still_rewound(bool crashed)
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.DivergeAsync();

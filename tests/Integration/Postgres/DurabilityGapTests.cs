@@ -55,7 +55,7 @@ public sealed class DurabilityGapTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_stranger_under_the_name_of_a_synchronous_standby_is_found()
+    public async Task A_foreign_connection_with_the_name_of_a_synchronous_standby_is_detected()
     {
         await _lab.StartAsync("", "pg01", "pg02", "other");
         await _lab["pg01"].Settings.SetSynchronousStandbysAsync("ANY 1 (pg02)", Token);

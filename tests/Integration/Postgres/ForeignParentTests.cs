@@ -24,7 +24,7 @@ public sealed class ForeignParentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task It_is_started_rewound_and_reinitialized_without_a_write_to_its_parent()
+    public async Task A_data_directory_is_started_rewound_and_reinitialized_without_a_write_to_its_parent()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.DivergeAsync();
@@ -64,7 +64,7 @@ public sealed class ForeignParentTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_new_server_is_created_in_it_also_after_an_agent_died_between_two_renames()
+    public async Task A_new_server_is_created_even_after_an_agent_died_between_two_renames()
     {
         var options = await _empty.CreatePrimaryAsync("pg01");
         var parent = Directory.CreateDirectory(Path.Combine(_empty.Root, "srv")).FullName;

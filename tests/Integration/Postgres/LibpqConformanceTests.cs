@@ -129,7 +129,7 @@ public sealed class LibpqConformanceTests(LibpqLab lab) : IClassFixture<LibpqLab
         var asking = Sql.ScalarAsync(source, Identity, Token);
         Assert.Equal(expected, await Record.ExceptionAsync(() => asking) is NpgsqlException ? Refused : await asking);
 
-        // psql stands in for pg_dump and pg_restore, with the variables and the argument that they get.
+        // psql substitutes for pg_dump and pg_restore, with the variables and the argument that they get.
         var inherited = ClientEnvironment.Of(uri).UnionBy(variables, variable => variable.Key).ToDictionary();
         Assert.Equal(expected, await AskPsqlAsync(ClientEnvironment.Database(uri), inherited));
     }

@@ -53,10 +53,8 @@ public sealed class LibpqLab : IAsyncLifetime
         var name => throw new ArgumentException(name),
     });
 
-    /// <summary>A new home directory, and the variables of a process that has it and no other setting of libpq.</summary>
-    /// <param name="setup">
-    /// Items with '|' between them: NAME=value, or ~/file=content; '@path' copies a file, '!' makes it readable.
-    /// </param>
+    /// <summary>Creates a home directory, and returns an environment with it and no other libpq setting.</summary>
+    /// <param name="setup">Items separated by '|': NAME=value or ~/file=content. '@path' copies a file, '!' adds read access.</param>
     internal Dictionary<string, string?> CreateEnvironment(string setup)
     {
         var home = Directory.CreateDirectory(Path.Combine(_lab.Root, Guid.NewGuid().ToString("n"), ".postgresql")).Parent!.FullName;

@@ -51,7 +51,7 @@ public sealed class ListenerHoldTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task An_agent_that_comes_later_holds_them_too()
+    public async Task A_later_agent_also_holds_the_listening_sockets()
     {
         var (options, server) = await StartAsync();
         var successor = _lab.Open(options);

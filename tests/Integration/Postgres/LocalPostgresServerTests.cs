@@ -50,7 +50,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Three_servers_change_places_and_back_without_a_rebuild()
+    public async Task Three_servers_exchange_roles_without_a_base_backup()
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var servers = new Dictionary<string, LocalPostgresServer> { ["pg01"] = _lab.Open(options) };
@@ -208,7 +208,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var text = await File.ReadAllTextAsync(file, Token);
         await server.Process.StopAsync(ShutdownMode.Immediate, Token);
 
-        // This test's own process takes the place of whoever got the number after a restart of the machine.
+        // The test process imitates a process that got the same pid after a reboot.
         await File.WriteAllTextAsync(
             file,
             text.Replace(
@@ -223,7 +223,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_zombie_postmaster_that_nobody_reaps_is_named_in_the_error()
+    public async Task The_error_names_the_parent_of_an_unreaped_zombie_postmaster()
     {
         var options = await _lab.CreatePrimaryAsync("pg01") with { LeftoverTimeout = TimeSpan.FromMilliseconds(200) };
         var server = _lab.Open(options);
@@ -251,7 +251,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             parent.Kill();
         }
 
-        // Now whoever adopts orphans on this machine has to reap it, which may take seconds.
+        // The process that adopts orphans must reap the zombie, which may take seconds.
         await parent.WaitForExitAsync(Token);
         await _lab.Open(options with { LeftoverTimeout = TimeSpan.FromSeconds(30) }).Process.StartAsync(Token);
     }
@@ -389,7 +389,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_alter_system_sets_meanwhile_is_not_lost()
+    public async Task A_concurrent_ALTER_SYSTEM_is_not_lost()
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);

@@ -10,7 +10,7 @@ namespace PgCluster.Tests.Integration.Postgres;
 /// </summary>
 public sealed class OwnSessionTests : IAsyncDisposable
 {
-    // What applications may be given as their defaults. A look of the agent is over within the smaller of these.
+    // Possible application defaults. A probe by the agent finishes within the shortest of these timeouts.
     private const string ForApplications = """
         default_transaction_isolation = serializable
         default_transaction_read_only = on
@@ -40,7 +40,7 @@ public sealed class OwnSessionTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Fact]
-    public async Task Defaults_for_applications_are_none_of_the_agents_sessions()
+    public async Task Application_defaults_do_not_affect_the_sessions_of_the_agent()
     {
         await _lab.StartAsync(ForApplications, "pg01", "pg02");
         var sql = new PostgresConnection(_lab.Options("pg02"), TimeProvider.System, NullLogger.Instance);

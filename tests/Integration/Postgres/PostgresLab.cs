@@ -60,8 +60,7 @@ public sealed class PostgresLab : IAsyncDisposable
     }
 
     /// <summary>
-    /// Options of a new server for a standby of a running one, on a port of its own: what the other one began with, so that it gets all
-    /// that was done since by streaming.
+    /// Options of a new standby on its own port. It starts from the source's initial state and streams all later changes.
     /// </summary>
     internal async Task<LocalPostgresOptions> CreateBackupAsync(string name, LocalPostgresOptions source)
     {

@@ -118,7 +118,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_half_rewound_node_is_cloned_with_its_own_configuration()
+    public async Task A_half_rewound_node_is_reinitialized_with_its_own_configuration()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.GiveOwnConfigurationAsync("pg01", Data);
@@ -163,7 +163,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task What_a_clone_left_behind_is_removed_and_what_was_kept_stays()
+    public async Task Cleanup_removes_an_unfinished_base_backup_and_preserves_kept_directories()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 1000) AS id");
@@ -185,7 +185,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task The_old_data_of_a_clone_whose_agent_died_is_removed_when_the_new_server_runs()
+    public async Task The_old_data_of_an_interrupted_reinitialization_is_removed_when_the_new_server_runs()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         var work = _lab.Options("pg02").DataDirectory + ".pgcluster-clone";
@@ -202,7 +202,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_clone_that_fails_leaves_the_old_data_where_it_was(bool diedBetweenRenames)
+    public async Task A_failed_base_backup_leaves_the_old_data_in_place(bool diedBetweenRenames)
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
@@ -225,7 +225,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData("rewind")]
     [InlineData("clone")]
-    public async Task An_agent_that_is_killed_meanwhile_leaves_nothing_that_the_next_one_cannot_finish(string method)
+    public async Task The_next_agent_completes_a_rejoin_whose_agent_was_killed(string method)
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.GiveOwnConfigurationAsync("pg01", Data);
@@ -258,7 +258,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
 
     /// <summary>Run by the test above in a process of its own, which is killed meanwhile.</summary>
     [Fact(Explicit = true)]
-    public async Task Helper_that_brings_a_node_back()
+    public async Task Helper_that_rejoins_a_node()
     {
         var words = Environment.GetEnvironmentVariable(HelperVariable)!.Split(' ', 4);
         var options = new LocalPostgresOptions
@@ -278,7 +278,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
     {
         var program = Path.ChangeExtension(typeof(RejoinCrashTests).Assembly.Location, null);
         return Process.Start(new ProcessStartInfo(
-            program, ["-explicit", "only", "-method", $"{typeof(RejoinCrashTests).FullName}.{nameof(Helper_that_brings_a_node_back)}"])
+            program, ["-explicit", "only", "-method", $"{typeof(RejoinCrashTests).FullName}.{nameof(Helper_that_rejoins_a_node)}"])
         {
             RedirectStandardOutput = true,
             RedirectStandardInput = true,

@@ -90,7 +90,7 @@ public sealed class RejoinTests : IAsyncDisposable
         Assert.Equal("3ms", await _lab.QueryAsync("pg01", "SHOW deadlock_timeout"));
         Assert.False(File.Exists(Path.Combine(data, "of-the-source")));
 
-        // What was discarded is there for whoever wants to look: the segment with the fork, as this node had it, and its pg_control.
+        // The node's version of the segment with the fork and its pg_control are kept for inspection.
         Assert.True(result.Changed);
         Assert.StartsWith(data + ".diverged-", result.KeptDirectory, StringComparison.Ordinal);
         var kept = Directory.GetFiles(result.KeptDirectory!).Select(Path.GetFileName).ToList();
@@ -164,7 +164,7 @@ public sealed class RejoinTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Without_hints_and_checksums_it_is_cloned(bool keepOld)
+    public async Task A_node_without_wal_log_hints_and_checksums_is_reinitialized(bool keepOld)
     {
         await _lab.StartAsync("wal_log_hints = off", "pg01", "pg02");
         var data = _lab.Options("pg01").DataDirectory;
@@ -207,7 +207,7 @@ public sealed class RejoinTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_node_without_data_is_cloned_and_one_of_another_cluster_only_when_asked()
+    public async Task An_empty_node_gets_a_base_backup_and_a_node_of_another_cluster_only_on_request()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await using var other = new StreamingLab(isForeign: true);
@@ -236,7 +236,7 @@ public sealed class RejoinTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_socket_in_the_data_directory_is_no_file_of_the_nodes_own()
+    public async Task A_socket_in_the_data_directory_is_not_preserved_as_a_node_file()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         var data = _lab.Options("pg02").DataDirectory;
@@ -253,7 +253,7 @@ public sealed class RejoinTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_clone_refuses_a_server_that_runs()
+    public async Task Reinitialization_refuses_a_running_server()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         Assert.Equal(

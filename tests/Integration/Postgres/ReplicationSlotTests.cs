@@ -53,7 +53,7 @@ public sealed class ReplicationSlotTests : IAsyncDisposable
                 .Contains("has already been removed", StringComparison.Ordinal);
         });
 
-        // Nothing of its own is in the way, and it can only start anew; one that runs no more as well, unless it has an archive.
+        // The standby has not diverged but needs a base backup. So does a stopped one, unless it has an archive.
         var plan = await PlanAsync("pg02");
         Assert.True((plan.Method, plan.DiscardedBytes) == (RejoinMethod.Clone, 0), plan.ToString());
         Assert.Equal(RejoinMethod.Clone, (await PlanAsync("pg03")).Method);
@@ -70,7 +70,7 @@ public sealed class ReplicationSlotTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Slots_are_made_kept_and_dropped_with_the_nodes_and_others_are_left_alone()
+    public async Task Slots_are_created_and_dropped_with_the_nodes_and_other_slots_are_untouched()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "SELECT pg_create_physical_replication_slot('of_an_operator')");
@@ -120,7 +120,7 @@ public sealed class ReplicationSlotTests : IAsyncDisposable
         var slots = (await _lab["pg02"].ProbeAsync(Token)).Slots.ToDictionary(slot => slot.Name, slot => slot.RestartLsn);
         Assert.Equal(primary.Slots.Single(slot => slot.Name == "pgcluster_pg03").RestartLsn, slots["pgcluster_pg03"]);
 
-        // The primary has none for itself: what it would need, this server keeps for its own restart anyway.
+        // The primary has no slot for itself. This server retains that WAL for its own restart anyway.
         Assert.Equal(await _lab.QueryAsync("pg02", "SELECT redo_lsn FROM pg_control_checkpoint()"), slots["pgcluster_pg01"].ToString());
         await _lab["pg02"].Slots.AdvanceSlotsAsync(primary.Slots, Token);
         await _lab["pg01"].Slots.AdvanceSlotsAsync(primary.Slots, Token);

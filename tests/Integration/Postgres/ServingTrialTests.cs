@@ -37,7 +37,7 @@ public sealed class ServingTrialTests
     }
 
     [Fact]
-    public async Task What_the_agents_role_may_not_try_neither_passes_nor_fails()
+    public async Task A_trial_that_the_agent_role_may_not_run_is_inconclusive()
     {
         await using var lab = new PostgresLab();
         var options = await lab.CreatePrimaryAsync("pg01");

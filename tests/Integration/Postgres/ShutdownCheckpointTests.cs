@@ -17,7 +17,7 @@ public sealed class ShutdownCheckpointTests
         BitConverter.GetBytes(9900).CopyTo(bytes, 8);
         await File.WriteAllBytesAsync(file, bytes, token);
 
-        // This process stands in for a postmaster that waits for a slow standby.
+        // This process imitates a postmaster that waits for a slow standby.
         var postmaster = ProcessIdentity.Find(Environment.ProcessId)!.Value;
         using var budget = new CancellationTokenSource(Poll.Budget, TimeProvider.System);
         var error = await Record.ExceptionAsync(

@@ -7,7 +7,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Integration.Postgres;
 
-/// <summary>Settings that an administrator made for something else, and that a server of ours has to get along with.</summary>
+/// <summary>Standbys must work despite settings that an administrator chose for other purposes.</summary>
 public sealed class StandbySettingsTests : IAsyncDisposable
 {
     private readonly StreamingLab _lab = new();
@@ -17,7 +17,7 @@ public sealed class StandbySettingsTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Fact]
-    public async Task What_is_left_of_a_restore_makes_no_standby_promote_itself()
+    public async Task Leftover_recovery_targets_do_not_promote_a_standby()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100) AS id");
@@ -75,7 +75,7 @@ public sealed class StandbySettingsTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_new_copy_gets_the_limits_that_its_primary_has()
+    public async Task A_reinitialized_standby_gets_the_limits_of_its_primary()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
@@ -90,7 +90,7 @@ public sealed class StandbySettingsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_database_that_was_built_on_another_collation_is_named_and_so_is_a_server_without_full_pages()
+    public async Task A_collation_mismatch_and_disabled_full_page_writes_are_reported()
     {
         await _lab.StartAsync("full_page_writes = off", "pg01");
         Assert.False((await SettingsAsync("pg01")).FullPageWrites);

@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Integration.Postgres;
 /// <summary>Servers of one cluster: a primary, and standbys made from it.</summary>
 internal sealed class StreamingLab : IAsyncDisposable
 {
-    /// <summary>What the servers should agree on.</summary>
+    /// <summary>A query whose result must be equal on all servers.</summary>
     internal const string Content = "SELECT count(*) || ' ' || coalesce(md5(string_agg(id::text, ',' ORDER BY id)), '') FROM t";
 
     private readonly PostgresLab _lab;
@@ -75,7 +75,7 @@ internal sealed class StreamingLab : IAsyncDisposable
 
     internal Task StreamsAsync(string name) => ProbeUntilAsync(name, s => s is { State: NodeState.Running, Role: NodeRole.Standby });
 
-    /// <summary>pg02 is promoted while pg01, and a standby that still hears of it, write on. Returns where they part.</summary>
+    /// <summary>Promotes pg02 while pg01 and its remaining standbys continue. Returns the fork position.</summary>
     internal async Task<Lsn> DivergeAsync(params string[] alsoAhead)
     {
         await QueryAsync("pg01", "CREATE TABLE IF NOT EXISTS t (id int)");
@@ -116,7 +116,7 @@ internal sealed class StreamingLab : IAsyncDisposable
         DurableFile.Write(conf, await File.ReadAllTextAsync(conf, Token) + "include_dir 'more' # mine\n", Mode, PostgresLab.Account);
     }
 
-    /// <summary>All of a node's own files with their content, but for what following changes.</summary>
+    /// <summary>The node-specific files and their content, except those that change with the upstream.</summary>
     internal static string OwnFiles(string data) => string.Join('\n', NodeFiles.Find(data)
         .Where(file => file != ServerSettings.FileName && file != UpstreamConfig.DetachedConnectionFile)
         .Select(file => $"{file}: {File.ReadAllText(Path.Combine(data, file))}"));

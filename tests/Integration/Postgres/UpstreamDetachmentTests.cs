@@ -18,7 +18,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData("200ms")]
     [InlineData("5s")]
-    public async Task A_sealed_standby_is_promoted_at_once_and_one_that_follows_again_streams_at_once(string retryInterval)
+    public async Task A_detached_standby_is_promoted_or_streams_again_without_delay(string retryInterval)
     {
         await _lab.StartAsync($"wal_retrieve_retry_interval = {retryInterval}", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE t (id int)");
@@ -62,7 +62,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task After_the_seal_no_commit_is_acknowledged_and_everything_acknowledged_was_received()
+    public async Task A_detached_standby_has_every_acknowledged_commit_and_acknowledges_no_more()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab["pg01"].Settings.SetSynchronousStandbysAsync("FIRST 1 (pg02)", Token);
@@ -104,7 +104,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     [InlineData("paused")]
     [InlineData("delayed", Traits = ["Run", "all"])]
     [InlineData("busy", Traits = ["Run", "all"])]
-    public async Task A_standby_that_is_behind_is_sealed_as_well(string how)
+    public async Task A_lagging_standby_can_be_detached(string how)
     {
         await _lab.StartAsync(how == "delayed" ? "recovery_min_apply_delay = 10min" : "", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT 0 AS id");
@@ -134,10 +134,10 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         Assert.Equal("0", await _lab.QueryAsync("pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walreceiver'"));
     }
 
-    /// <summary>What it has acknowledged counts in an election, and replay comes to it only later.</summary>
+    /// <summary>Acknowledged WAL counts in an election before it is replayed.</summary>
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_standby_that_was_restarted_says_how_much_it_had_received_before()
+    public async Task A_restarted_standby_reports_the_WAL_that_it_received_earlier()
     {
         await _lab.StartAsync("recovery_min_apply_delay = 10min", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100000) AS id");
@@ -166,7 +166,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData("LOCK TABLE t IN ACCESS SHARE MODE", "DROP TABLE t")]
     [InlineData("SELECT count(*) FROM t", "DELETE FROM t; VACUUM t")]
-    public async Task A_promotion_does_not_wait_for_whoever_only_reads(string read, string write)
+    public async Task A_promotion_does_not_wait_for_read_only_sessions(string read, string write)
     {
         await _lab.StartAsync("max_standby_streaming_delay = -1\nhot_standby_feedback = off", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE other AS SELECT 1 AS id");
@@ -221,12 +221,12 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token).WaitAsync(Fixtures.Poll.Budget, Token));
     }
 
-    /// <summary>What the seal watches has names that could change with a version.</summary>
+    /// <summary>Detaching depends on names that could change between versions.</summary>
     [Theory]
     [Trait("Run", "all")]
     [InlineData(17)]
     [InlineData(18)]
-    public async Task Other_versions_are_sealed_promoted_and_asked_as_well(int major)
+    public async Task Other_versions_can_be_detached_promoted_and_probed(int major)
     {
         await using var lab = new StreamingLab(await Fixtures.PostgresVersion.GetAsync(major));
         await lab.StartAsync("", "pg01", "pg02");
@@ -255,7 +255,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_standby_without_its_primary_is_sealed_and_what_an_operator_set_comes_back()
+    public async Task A_standby_without_its_primary_is_detached_and_its_connection_options_are_restored()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         var autoConf = Path.Combine(_lab.Options("pg02").DataDirectory, PostgresAutoConfName);
@@ -295,7 +295,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_primary_cannot_be_sealed_and_keeps_its_configuration()
+    public async Task A_primary_cannot_be_detached_and_keeps_its_configuration()
     {
         await _lab.StartAsync("", "pg01");
         var autoConf = Path.Combine(_lab.Options("pg01").DataDirectory, PostgresAutoConfName);
@@ -308,7 +308,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_kill_leaves_nobody_who_could_still_commit()
+    public async Task A_kill_leaves_no_process_that_could_commit()
     {
         await _lab.StartAsync("", "pg01");
         await _lab.QueryAsync("pg01", "CREATE TABLE t (writer int, id int)");

@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Failover;
 namespace PgCluster.Tests.Integration.Serving;
 
 /// <summary>A change that applications may depend on.</summary>
-/// <param name="Apply">Takes the node on which a change of files is made. Changes of the catalogs reach every node.</param>
+/// <param name="Apply">Takes the node whose files are changed. Changes of the catalogs reach every node.</param>
 internal sealed record Damage(string Name, Func<string, Task> Apply, Func<string, Task> Repair)
 {
     public bool IsLocal { get; init; } = true;

@@ -130,7 +130,7 @@ public sealed class ArrivalTests(PublishingServers servers) : IClassFixture<Publ
     }
 
     [Fact]
-    public async Task A_deferrable_primary_key_is_called_by_its_name()
+    public async Task Preflight_reports_a_deferrable_primary_key()
     {
         await using var move = await Move.CreateAsync(
             servers, SwitchoverEngine.Changelog, "CREATE TABLE t (id int PRIMARY KEY DEFERRABLE)");

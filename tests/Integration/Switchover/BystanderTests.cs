@@ -82,14 +82,14 @@ public sealed class BystanderTests(PublishingServers servers)
         var logged = await move.OfSourceAsync("ARRAY (SELECT tag FROM ddl_log)");
         Assert.Contains("CREATE TABLE", logged, StringComparison.Ordinal);
 
-        // In the database in charge, one that is ENABLE ALWAYS does see the move's statements. Preflight says so.
+        // In the active database, an ENABLE ALWAYS trigger does fire for the move's statements. Preflight reports this.
         Assert.True(state == "ENABLE ALWAYS" || logged == """{"CREATE TABLE"}""", logged);
     }
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical)]
     [InlineData(SwitchoverEngine.Changelog, Traits = ["Run", "soak"])]
-    public async Task A_subscription_runs_only_while_its_database_is_in_charge(SwitchoverEngine engine)
+    public async Task A_subscription_runs_only_while_its_database_is_active(SwitchoverEngine engine)
     {
         const string Prices = "CREATE TABLE prices (id int PRIMARY KEY);";
         const string Enabled = "SELECT subenabled FROM pg_subscription WHERE subname = 'prices'";
@@ -115,7 +115,7 @@ public sealed class BystanderTests(PublishingServers servers)
     }
 
     [Fact]
-    public async Task The_database_that_was_left_gives_out_no_sequence_value_and_takes_no_large_object()
+    public async Task The_inactive_database_refuses_sequence_values_and_new_large_objects()
     {
         string[] sequences = ["t_id_seq", "hilo", "unused", "down"];
         await servers.Target.ExecuteAsync(Owner);

@@ -8,7 +8,7 @@ public sealed class CatalogReaderTests(SwitchoverServers servers)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task SW_Catalog_reads_keys_columns_partitions_and_rules_of_any_shape()
+    public async Task The_catalog_includes_keys_columns_partitions_and_rules_of_any_shape()
     {
         var options = await servers.CreateAsync(
             Schemas.Hard + "CREATE SCHEMA pgcluster_switchover; CREATE TABLE pgcluster_switchover.own (id int)");
@@ -68,7 +68,7 @@ public sealed class CatalogReaderTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Catalog_reads_only_what_was_chosen()
+    public async Task The_catalog_includes_only_the_selected_objects()
     {
         var options = await servers.CreateAsync(
             Schemas.Hard + "CREATE TABLE public.axb (id int); CREATE TABLE public.a_b (id int); CREATE TEMP TABLE gone (id int)");
@@ -86,7 +86,7 @@ public sealed class CatalogReaderTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Catalog_estimates_come_from_the_statistics()
+    public async Task Size_estimates_come_from_the_statistics()
     {
         var options = await servers.CreateAsync(
             "CREATE TABLE t (id int PRIMARY KEY, v text); CREATE TABLE fresh (id int); "

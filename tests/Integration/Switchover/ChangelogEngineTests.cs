@@ -14,7 +14,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_nasty_schema_under_load_is_equal_after_the_drain_and_after_the_way_back()
+    public async Task A_complex_schema_under_load_is_equal_after_the_drain_and_after_reverse_replication()
     {
         await using var two = await TwoDatabases.CreateAsync(server, NastySchema.Schema, NastySchema.Rows);
         var run = Guid.NewGuid();
@@ -43,8 +43,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
         Assert.Equal(
             0, await TwoDatabases.ScalarAsync<long>(two.Source, "SELECT count(*) FROM pg_trigger WHERE tgname LIKE '%pgcluster%'"));
 
-        // The application is on the new database now. Identity columns go on there where sequences were put, which is not this engine's
-        // business.
+        // The application uses the target from here on. The engine does not advance sequences, so the test does.
         await TwoDatabases.ExecuteAsync(two.Target, "SELECT setval('employee_id_seq', 100000), setval('audit_id_seq', 100000)");
         await using var back = new ChangelogEngine(
             two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System);
@@ -67,7 +66,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     }
 
     [Fact]
-    public async Task A_row_inserted_updated_and_deleted_between_syncs_leaves_nothing_and_an_exchanged_key_both_rows()
+    public async Task A_sync_handles_short_lived_rows_and_exchanged_keys()
     {
         await using var two = await TwoDatabases.CreateAsync(
             server, Simple, "INSERT INTO item SELECT g, g::text FROM generate_series(1, 10) g");
@@ -136,7 +135,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     }
 
     [Fact]
-    public async Task An_interrupted_copy_goes_on_with_the_tables_that_are_missing()
+    public async Task An_interrupted_copy_continues_with_the_missing_tables()
     {
         const string Schema = $"{Simple}; CREATE TABLE other (id integer PRIMARY KEY, v text)";
         await using var two = await TwoDatabases.CreateAsync(
@@ -167,7 +166,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
         await second.DrainAsync(Token);
         await two.AssertEqualAsync();
 
-        // What was copied counts only as long as every change since was kept.
+        // Copied tables stay valid only if every later change was tracked.
         await TwoDatabases.ExecuteAsync(
             two.Source, "ALTER TABLE item DISABLE TRIGGER ALL; UPDATE item SET v = 'unseen'; ALTER TABLE item ENABLE TRIGGER ALL");
         var lost = await Assert.ThrowsAsync<PgClusterException>(() => second.DrainAsync(Token));
@@ -207,7 +206,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     }
 
     [Fact]
-    public async Task A_writer_that_holds_a_table_delays_the_triggers_but_nobody_else()
+    public async Task A_writer_that_locks_a_table_delays_trigger_creation_but_no_other_session()
     {
         await using var two = await TwoDatabases.CreateAsync(server, Simple, "INSERT INTO item VALUES (1, 'a'), (2, 'b')");
         await using var writer = new NpgsqlConnection(two.Source);
@@ -234,7 +233,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     }
 
     [Fact]
-    public async Task Tables_without_a_key_are_refused_by_name_and_nothing_is_made()
+    public async Task Tables_without_a_key_are_refused_by_name_and_nothing_is_created()
     {
         await using var two = await TwoDatabases.CreateAsync(
             server, $"{Simple}; CREATE TABLE keyless (v text); CREATE TABLE also (v text)", "SELECT 1");
@@ -246,7 +245,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     }
 
     [Fact]
-    public async Task Owner_and_granted_parameter_are_enough_and_writers_need_no_right_on_the_log()
+    public async Task Ownership_and_a_parameter_grant_suffice_and_writers_need_no_privilege_on_the_log()
     {
         await using var two = await TwoDatabases.CreateAsync(server, Simple, "INSERT INTO item VALUES (1, 'a')");
         const string Roles = """
@@ -281,7 +280,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     }
 
     [Fact]
-    public async Task A_way_back_without_kept_changes_is_refused()
+    public async Task A_rollback_without_tracked_changes_is_refused()
     {
         await using var two = await TwoDatabases.CreateAsync(server, Simple, "SELECT 1");
         await using var back = new ChangelogEngine(

@@ -27,7 +27,7 @@ public sealed class CopyVerifierTests(SwitchoverServers servers)
     [Theory]
     [InlineData(SwitchoverVerify.Sample, 1)]
     [InlineData(SwitchoverVerify.Full, 3)]
-    public async Task SW_Verify_the_same_rows_are_the_same_in_any_order_whatever_roles_set(SwitchoverVerify mode, int jobs)
+    public async Task Equal_rows_match_regardless_of_order_and_session_defaults(SwitchoverVerify mode, int jobs)
     {
         var options = await FilledAsync();
         var target = options.TargetUri[(options.TargetUri.LastIndexOf('/') + 1)..];
@@ -57,7 +57,7 @@ public sealed class CopyVerifierTests(SwitchoverServers servers)
     [InlineData("UPDATE kind SET c = 'keyless' WHERE id = 1", "public.kind checksum")]
     [InlineData("INSERT INTO child VALUES (4)", "public.child rows, public.child checksum")]
     [InlineData("UPDATE t SET v = o.v FROM t o WHERE t.\"Id\" IN (7, 14) AND o.\"Id\" = 21 - t.\"Id\"", "public.t checksum")]
-    public async Task SW_Verify_full_finds_one_changed_missing_or_extra_row(string change, string expected)
+    public async Task Full_verification_finds_one_changed_missing_or_extra_row(string change, string expected)
     {
         var options = await FilledAsync();
         await SwitchoverServers.ExecuteAsync(options.TargetUri, change);
@@ -68,7 +68,7 @@ public sealed class CopyVerifierTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Verify_a_sample_finds_every_missing_row_and_changes_of_the_rows_it_looks_at()
+    public async Task Sample_verification_finds_every_missing_row_and_changes_of_sampled_rows()
     {
         var options = await FilledAsync();
         await SwitchoverServers.ExecuteAsync(options.TargetUri, "DELETE FROM t WHERE \"Id\" = 1; UPDATE t SET v = 'all others'");
@@ -77,7 +77,7 @@ public sealed class CopyVerifierTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Verify_looks_at_the_moment_of_the_snapshot()
+    public async Task Verification_reads_the_source_at_the_snapshot()
     {
         var options = await FilledAsync();
         await using var databases = SwitchoverServers.Open(options);
@@ -91,7 +91,7 @@ public sealed class CopyVerifierTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Verify_keeps_no_lock_on_a_table_it_has_read()
+    public async Task Verification_keeps_no_lock_on_a_table_that_it_has_read()
     {
         const string Two =
             "CREATE TABLE large (id integer PRIMARY KEY); CREATE TABLE little (id integer PRIMARY KEY); "

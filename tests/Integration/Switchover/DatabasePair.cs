@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>Two fresh databases of one server, owned by a role that may do nothing else, with the switchover's objects in them.</summary>
+/// <summary>Two new databases on one server, owned by an unprivileged role, with the objects of a database move installed.</summary>
 internal sealed class DatabasePair : IAsyncDisposable
 {
     public const string Role = "swo_owner";
@@ -32,7 +32,7 @@ internal sealed class DatabasePair : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    /// <summary>Makes them.</summary>
+    /// <summary>Creates both databases.</summary>
     /// <param name="postgres">The server.</param>
     /// <param name="settings">Defaults of both databases: NAME = VALUE.</param>
     public static async Task<DatabasePair> CreateAsync(PostgresInstance postgres, params string[] settings)

@@ -17,7 +17,7 @@ public sealed class EarlierRunTests(PublishingServers servers)
     [Theory]
     [InlineData("SELECT")]
     [InlineData(AsFirstReleased)]
-    public async Task An_interrupted_run_is_gone_on_with_and_a_finished_one_is_not(string age)
+    public async Task An_interrupted_run_is_resumed_and_a_finished_one_is_not(string age)
     {
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, Table);
         await using var first = move.Open();

@@ -12,20 +12,20 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task SW_Facts_two_equal_databases_are_ready_and_the_engine_follows_the_settings()
+    public async Task Two_equal_databases_are_ready_and_the_settings_determine_the_engine()
     {
         var options = await servers.CreateAsync(Plain, Plain);
         var assessment = await AssessAsync(options);
         Assert.True(assessment.Ready, string.Join('\n', assessment.Checks.Where(c => c.Status == CheckStatus.Failed)));
 
-        // The target's wal_level is replica: no way back by logical replication.
+        // The target's wal_level is replica, which rules out logical reverse replication.
         Assert.Equal(SwitchoverEngine.Changelog, assessment.Engine);
         Assert.Contains(assessment.EngineReasons, r => r.Contains("wal_level is replica", StringComparison.Ordinal));
         Assert.Equal(SwitchoverEngine.Logical, (await AssessAsync(options with { WayBack = false })).Engine);
     }
 
     [Fact]
-    public async Task SW_Facts_find_what_would_fail_or_be_lost()
+    public async Task Preflight_finds_objects_that_would_fail_or_be_lost()
     {
         await servers.Source.ExecuteAsync("CREATE ROLE \"Gone Owner\"");
         var options = await servers.CreateAsync(
@@ -98,7 +98,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Facts_a_role_with_few_rights_is_told_each_of_them()
+    public async Task Each_missing_privilege_is_reported()
     {
         const string Role = "DO 'BEGIN CREATE ROLE poor LOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END'; ";
         var options = await servers.CreateAsync(
@@ -117,7 +117,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Facts_the_same_database_is_known_under_two_addresses()
+    public async Task The_same_database_is_recognized_under_two_addresses()
     {
         var options = await servers.CreateAsync(Plain);
         var same = options with
@@ -135,7 +135,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
     [InlineData("mysql://h/x", "SourceUri")]
     [InlineData("postgresql://postgres@127.0.0.1:1/x", "SourceReachable")]
     [InlineData("missing", "SourceReachable")]
-    public async Task SW_Facts_what_cannot_be_reached_is_named(string uri, string check)
+    public async Task An_unreachable_server_or_missing_database_fails_its_check(string uri, string check)
     {
         var options = await servers.CreateAsync(Plain, Plain);
         options = options with { SourceUri = uri == "missing" ? SwitchoverServers.Uri(servers.Source, "not there") : uri };
@@ -146,7 +146,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
     [Theory]
     [InlineData("transaction", CheckStatus.Failed)]
     [InlineData("session", CheckStatus.Warning)]
-    public async Task SW_Facts_a_pooler_in_between_is_seen(string mode, CheckStatus status)
+    public async Task A_connection_through_a_pooler_is_detected(string mode, CheckStatus status)
     {
         var options = await servers.CreateAsync(Plain, Plain);
         var name = System.Uri.UnescapeDataString(options.SourceUri[(options.SourceUri.LastIndexOf('/') + 1)..]);

@@ -68,7 +68,7 @@ public sealed class GateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task A_connection_in_use_makes_the_final_sync_fail_and_flips_nothing()
+    public async Task A_connection_in_use_fails_the_final_sync_and_prevents_the_cutover()
     {
         await using var pair = await PairAsync();
         await DatabasePair.SetAsync(pair.Current, "in_progress");
@@ -95,7 +95,7 @@ public sealed class GateTests(PostgresInstance postgres)
     [InlineData("not disposed transaction")]
     [InlineData("broken")]
     [InlineData("synchronous")]
-    public async Task A_connection_that_is_closed_holds_nothing(string how)
+    public async Task A_closed_connection_holds_no_lock(string how)
     {
         await using var pair = await PairAsync();
         await using var source = new SwitchoverDataSource(pair.Options(new()));
@@ -144,7 +144,7 @@ public sealed class GateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task A_check_out_that_fails_says_why_and_holds_nothing_after()
+    public async Task A_failed_checkout_reports_its_reason_and_holds_no_lock()
     {
         await using var pair = await PairAsync();
         var limits = new SwitchoverLimits
@@ -169,7 +169,7 @@ public sealed class GateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task The_pointer_is_followed_back_and_two_databases_out_of_charge_are_refused()
+    public async Task Connections_follow_the_pointer_back_and_are_refused_if_neither_database_is_active()
     {
         await using var pair = await PairAsync();
         await using var source = new SwitchoverDataSource(pair.Options(new()));
@@ -280,7 +280,7 @@ public sealed class GateTests(PostgresInstance postgres)
     [InlineData("Host=h;Multiplexing=true", Reason.InvalidConfiguration)]
     [InlineData("Host=h;Nonsense=secret", Reason.InvalidArgument)]
     [InlineData("postgresql://h:secret/x", Reason.InvalidArgument)]
-    public void An_address_that_cannot_work_is_refused_without_its_text(string address, Reason expected)
+    public void An_invalid_address_is_refused_without_being_quoted(string address, Reason expected)
     {
         var error = Assert.Throws<PgClusterException>(
             () => new SwitchoverDataSource(SwitchoverDataSourceOptions.For(address, null, "1.0.0")));

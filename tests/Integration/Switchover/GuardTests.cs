@@ -40,7 +40,7 @@ public sealed class GuardTests(PostgresInstance postgres)
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public async Task A_guard_holds_although_assertions_are_off(Enum guard, string state, string inTheWay, Reason expected)
+    public async Task A_precondition_is_enforced_although_assertions_are_off(Enum guard, string state, string inTheWay, Reason expected)
     {
         await using var pair = await DatabasePair.CreateAsync(postgres, "plpgsql.check_asserts = off");
         await DatabasePair.SetAsync(pair.Current, state);
@@ -63,7 +63,7 @@ public sealed class GuardTests(PostgresInstance postgres)
     [InlineData(SwitchoverGuard.StopTheWorld, "in_progress", "300ms", "400ms")]
     [InlineData(SwitchoverGuard.Session, "idle", "300ms", "1min")]
     [InlineData(SwitchoverGuard.SessionWaiting, "in_progress", "300ms", "1min")]
-    internal async Task A_guard_that_passes_holds_its_locks_and_limits(
+    internal async Task A_satisfied_precondition_holds_its_locks_and_limits(
         SwitchoverGuard guard, string state, string lockTimeout, string idleTimeout)
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
@@ -82,7 +82,7 @@ public sealed class GuardTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task An_idle_final_transaction_is_ended_by_the_server_and_nothing_is_flipped()
+    public async Task The_server_terminates_an_idle_final_transaction_and_no_cutover_occurs()
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await DatabasePair.SetAsync(pair.Current, "in_progress");
@@ -99,7 +99,7 @@ public sealed class GuardTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task A_waiting_guard_passes_when_the_executor_has_gone()
+    public async Task A_waiting_state_change_proceeds_when_the_executor_releases_its_lock()
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await DatabasePair.SetAsync(pair.Current, "in_progress");

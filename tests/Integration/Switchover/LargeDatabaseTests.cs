@@ -3,7 +3,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Switchover;
 
 /// <summary>
-/// The sizes that people bring, moved by a command whose heap is smaller than one row. The reports are in the tests' output.
+/// Large databases, moved by a command whose heap is smaller than one row. The reports are in the tests' output.
 /// </summary>
 [Trait("Run", "soak")]
 public sealed class LargeDatabaseTests(ITestOutputHelper output) : IAsyncLifetime
@@ -37,7 +37,7 @@ public sealed class LargeDatabaseTests(ITestOutputHelper output) : IAsyncLifetim
     [MemberData(nameof(Engines))]
     public async Task A_row_of_300_MB_moves_there_and_back(SwitchoverEngine engine)
     {
-        // A regclass makes its table travel as text.
+        // A table with a regclass column is copied in text format.
         await using var move = await Move.CreateAsync(_servers, engine, """
             CREATE TABLE scans (id int PRIMARY KEY, body bytea); CREATE TABLE books (id int PRIMARY KEY, body text, kind regclass);
             INSERT INTO scans VALUES (1, convert_to(repeat('0123456789', 30000000), 'UTF8')); INSERT INTO books VALUES (1, repeat('0123456789', 30000000));

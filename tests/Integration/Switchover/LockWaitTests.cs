@@ -62,7 +62,7 @@ public sealed class LockWaitTests(PublishingServers servers)
         await using var holder = await SwitchoverServers.ConnectAsync(move.Options.SourceUri, "holder");
         var writer = Task.CompletedTask;
 
-        // The lock that blocks the step and its undo is held until a writer of the database in charge has committed.
+        // The lock that blocks the step and its undo is held until a writer of the active database has committed.
         var report = await move.RunAsync(rollback: true, before: "open", meanwhile: async () =>
         {
             await Sql.ExecuteAsync(holder, "BEGIN; SELECT FROM pgcluster_switchover.state FOR UPDATE", Token);

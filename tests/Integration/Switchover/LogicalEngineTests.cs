@@ -18,14 +18,13 @@ public sealed class LogicalEngineTests
     [InlineData(15)]
     [InlineData(17, Traits = ["Run", "all"])]
     [InlineData(18, Traits = ["Run", "all"])]
-    public async Task A_slot_made_while_tables_are_truncated_can_be_decoded(int major)
+    public async Task A_slot_created_while_tables_are_truncated_can_be_decoded(int major)
     {
         await using var servers = await PublishingServers.StartAsync(major, major);
         await using var two = await TwoDatabases.CreateAsync(servers.Source, Tables, "SELECT 1");
         await using var engine = await EngineAsync(two, TimeProvider.System);
 
-        // Whoever waits for transactions, once or twice, finds a table truncated between its two waits, and written to by one that is at
-        // work all the time.
+        // Slot creation waits for transactions once or twice. A table is truncated between the waits, and a long transaction writes to it.
         var writer = await Transaction.BeginAsync(two.Source, "INSERT INTO other (v) VALUES (1)");
         var track = Task.Run(() => engine.TrackAsync(Token));
         for (var round = 0; round < 2; round++)
@@ -86,7 +85,7 @@ public sealed class LogicalEngineTests
         return new LogicalEngine(two.Databases, catalog, two.Options, RunLinks.Of(Guid.NewGuid()), time);
     }
 
-    /// <summary>Until a slot waits for one of the transactions; in which order it does is the server's own affair.</summary>
+    /// <summary>Waits until a slot waits for one of the transactions. The server chooses the order.</summary>
     private static Task WaitedForAsync(string what, TwoDatabases two, params Transaction[] transactions)
     {
         var ids = string.Join(", ", transactions.Select(t => $"'{t.Id}'"));
@@ -97,7 +96,6 @@ public sealed class LogicalEngineTests
                 $"SELECT count(*) FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted AND transactionid::text IN ({ids})") > 0);
     }
 
-    /// <summary>An open transaction.</summary>
     private sealed class Transaction : IAsyncDisposable
     {
         private readonly NpgsqlConnection _connection;
@@ -131,7 +129,7 @@ public sealed class LogicalEngineTests
         public ValueTask DisposeAsync() => _connection.DisposeAsync();
     }
 
-    /// <summary>On which a second is a minute.</summary>
+    /// <summary>A clock that advances one minute per second.</summary>
     private sealed class FastClock : TimeProvider
     {
         public override long GetTimestamp() => base.GetTimestamp() * 60;

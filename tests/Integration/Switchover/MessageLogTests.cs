@@ -53,7 +53,7 @@ public sealed class MessageLogTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task A_message_appended_again_stands_once_and_a_table_made_anew_is_noticed()
+    public async Task A_repeated_message_is_stored_once_and_a_recreated_table_is_detected()
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await using var log = new PostgresMessageLog(pair.Current, new());
@@ -71,7 +71,7 @@ public sealed class MessageLogTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task An_append_wakes_who_waits()
+    public async Task An_append_wakes_a_waiting_reader()
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         var limits = new SwitchoverLimits

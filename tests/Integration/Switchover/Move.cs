@@ -66,7 +66,7 @@ internal sealed class Move : IAsyncDisposable
         await TwoDatabases.ExecuteAsync(move.Source, schema);
         if (engine == SwitchoverEngine.Logical)
         {
-            // Unlogged tables are the other engine's.
+            // Only the changelog engine supports unlogged tables.
             await TwoDatabases.ExecuteAsync(move.Source, "ALTER TABLE IF EXISTS scratch SET LOGGED");
         }
 
@@ -76,7 +76,7 @@ internal sealed class Move : IAsyncDisposable
 
     public SwitchoverClient Open() => SwitchoverClient.Open(Options.SourceUri, Options.TargetUri, Limits);
 
-    /// <summary>The checks of the way there or back.</summary>
+    /// <summary>The preflight checks of the move or its rollback.</summary>
     public async Task<Dictionary<string, PreflightCheck>> CheckAsync(bool rollback = false)
     {
         await using var switchover = Open();
@@ -172,7 +172,7 @@ internal sealed class Move : IAsyncDisposable
         Assert.Equal(await SequencesAsync(Source), await SequencesAsync(Target));
     }
 
-    /// <summary>Sessions of switchovers on either side, but for our own connection's.</summary>
+    /// <summary>Counts the sessions of database moves on both sides, except this connection.</summary>
     public async Task<long> SessionsAsync()
     {
         const string Ours =
@@ -181,7 +181,7 @@ internal sealed class Move : IAsyncDisposable
         return await TwoDatabases.ScalarAsync<long>(Source, Ours) + await TwoDatabases.ScalarAsync<long>(Target, Ours);
     }
 
-    /// <summary>What carries changes on either side.</summary>
+    /// <summary>Counts the replication objects on both sides.</summary>
     public async Task<long> FlowsAsync() =>
         await TwoDatabases.ScalarAsync<long>(Source, Flows) + await TwoDatabases.ScalarAsync<long>(Target, Flows);
 
@@ -206,7 +206,7 @@ internal sealed class Move : IAsyncDisposable
     {
         try
         {
-            // Tests write to the database in charge after the move, so only the definitions are equal here.
+            // Tests write to the active database after the move, so only the definitions are equal here.
             await (await WasLeftAsync(Source) || await WasLeftAsync(Target) ? AssertSameDumpsAsync(withRows: false) : Task.CompletedTask);
         }
         catch (Exception e) when (e is XunitException or PgClusterException or NpgsqlException)

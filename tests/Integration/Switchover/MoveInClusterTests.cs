@@ -16,7 +16,7 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task Clients_stay_with_their_database_through_failovers_a_second_move_and_its_way_back()
+    public async Task Clients_follow_their_database_through_failovers_a_second_move_and_its_rollback()
     {
         await lab.WaitUntilSoundAsync();
         await SwitchoverServers.ExecuteAsync(await UriAsync("app"), $"CREATE DATABASE \"{Second}\"");

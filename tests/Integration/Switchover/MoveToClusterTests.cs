@@ -14,7 +14,7 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task Clients_stay_with_its_primary_through_a_failover_and_come_back()
+    public async Task Clients_follow_a_failover_of_the_target_cluster_and_return_on_rollback()
     {
         var source = new UriBuilder(own.Info.Servers[0].Uri) { Path = "app" };
         var login = new Uri(other.Info.Servers[0].Uri).UserInfo;

@@ -57,7 +57,6 @@ internal static class NastySchema
         CREATE TRIGGER audited AFTER INSERT OR UPDATE ON team FOR EACH ROW EXECUTE FUNCTION audited();
         """;
 
-    /// <summary>Rows to begin with.</summary>
     public const string Rows = """
         INSERT INTO values_of_all_kinds (t, k, n, u, j, b, a, m, ms, p, pr, rc, f, i, r, big)
           SELECT E'k\t\\' || g, timestamptz '0044-03-15 12:00 BC' + g * interval '1 day 1 microsecond', g / 7.0, gen_random_uuid(),

@@ -17,7 +17,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     [Theory]
     [InlineData(SwitchoverEngine.Logical)]
     [InlineData(SwitchoverEngine.Changelog, Traits = ["Run", "soak"])]
-    public async Task A_database_arrives_with_its_settings_statistics_and_views_and_takes_a_truncate_back(SwitchoverEngine engine)
+    public async Task A_move_copies_settings_statistics_and_views_and_a_rollback_includes_a_truncate(SwitchoverEngine engine)
     {
         await servers.Target.ExecuteAsync(Role);
         await using var move = await Move.CreateAsync(servers, engine, Role + """
@@ -77,7 +77,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     [Theory]
     [InlineData("session", "0")]
     [InlineData("transaction", "1min", Traits = ["Run", "soak"])]
-    public async Task Behind_a_pooler_only_a_session_of_its_own_is_changed(string mode, string timeout)
+    public async Task Behind_a_pooler_session_settings_are_changed_only_in_session_mode(string mode, string timeout)
     {
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, "CREATE TABLE t (id int PRIMARY KEY)");
         await move.OnSourceAsync($"ALTER DATABASE {move.Name} SET statement_timeout = '1min'");
@@ -130,7 +130,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     [Theory]
     [InlineData(SwitchoverEngine.Logical, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog)]
-    public async Task Bytes_of_no_encoding_arrive_and_a_run_goes_on_once_a_row_has_its_parent(SwitchoverEngine engine)
+    public async Task Unencoded_bytes_are_copied_and_a_run_continues_once_an_orphan_row_has_its_parent(SwitchoverEngine engine)
     {
         await using var move = await Move.CreateAsync(
             servers, engine,
@@ -259,7 +259,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
     }
 
     [Fact]
-    public async Task Of_several_hosts_the_one_that_answers_is_taken_and_a_way_back_that_stands_still_is_shown()
+    public async Task The_responding_host_is_chosen_and_stalled_reverse_replication_is_reported()
     {
         var token = TestContext.Current.CancellationToken;
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, "CREATE TABLE t (id int PRIMARY KEY)");

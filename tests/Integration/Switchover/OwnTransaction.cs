@@ -3,7 +3,7 @@ using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>Stands for the fence where nobody writes.</summary>
+/// <summary>Replaces the fence in tests without concurrent writers.</summary>
 internal sealed class OwnTransaction(NpgsqlDataSource source) : IFencedSource
 {
     public async Task UseAsync(Func<NpgsqlConnection, Task> use)

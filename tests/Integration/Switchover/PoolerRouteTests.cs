@@ -8,7 +8,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>The clients of a whole cluster led to another PostgreSQL through its poolers, and back, whoever dies meanwhile.</summary>
+/// <summary>Redirects a cluster's clients to another server and back through its poolers, while processes are killed.</summary>
 [Collection<PlainCluster>]
 public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : IClassFixture<PostgresInstance>, IAsyncLifetime
 {
@@ -47,7 +47,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
             """);
     }
 
-    /// <summary>Leads clients home again, for the next test.</summary>
+    /// <summary>Removes the redirect for the next test.</summary>
     public async ValueTask DisposeAsync()
     {
         if (await RedirectAsync() is { State: RedirectState.Active })
@@ -60,7 +60,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
     }
 
     [Fact]
-    public async Task Sixteen_writers_are_led_to_another_server_and_back_without_an_error()
+    public async Task Sixteen_writers_are_redirected_to_another_server_and_back_without_an_error()
     {
         var primary = await PrimaryPortAsync();
         await using var writers = RouteWriters.Start(lab.ConnectionString("app"));
@@ -100,7 +100,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_proxy_killed_while_clients_are_elsewhere_leads_there_when_it_is_started_again()
+    public async Task A_restarted_proxy_keeps_the_redirect()
     {
         await using (var route = Open())
         {
@@ -109,7 +109,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
 
         await lab.KillAsync("proxy-app");
 
-        // What the dead one said outlives it: not to be taken for what the new one says.
+        // Deletes the killed proxy's report, so that it is not mistaken for that of the new one.
         await lab.Store.DeleteAsync(StoreKeys.Proxies + "app", Token);
         await lab.StartAgainAsync("proxy-app");
 
@@ -125,7 +125,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_client_that_dies_after_the_flip_is_carried_on_by_the_primarys_agent()
+    public async Task The_agent_of_the_primary_completes_the_redirect_if_the_client_dies_after_the_cutover()
     {
         await using var writers = RouteWriters.Start(lab.ConnectionString("app"));
         await DieStoppedAsync();
@@ -143,7 +143,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_client_that_dies_before_the_flip_leaves_everything_to_the_primary()
+    public async Task Writers_stay_on_the_primary_if_the_client_dies_before_the_cutover()
     {
         var primary = await PrimaryPortAsync();
         await using var writers = RouteWriters.Start(lab.ConnectionString("app"));
@@ -152,7 +152,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
         await Poll.UntilAsync(
             "the poolers are active again", async () => (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.State == PoolerState.Active));
 
-        // Not reset yet: it could still be flipped, so the announcement stays.
+        // The cutover is still possible until the reset, so the redirect stays pending.
         Assert.Equal(RedirectState.Pending, (await RedirectAsync())!.State);
         await PointAsync("idle");
 
@@ -200,7 +200,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
     }
 
     [Fact]
-    public async Task A_plan_made_before_the_clients_left_is_stale()
+    public async Task A_failover_plan_from_before_the_redirect_is_stale()
     {
         var request = new FailoverRequest { Actor = "it" };
         var operation = await lab.Cluster.PrepareAsync(request, Token);
@@ -216,7 +216,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
     }
 
     [Fact]
-    public async Task A_pooler_that_would_lead_others_away_too_refuses_before_anybody_waits_and_it_is_undone()
+    public async Task A_redirect_that_would_affect_other_databases_is_refused_before_the_pause_and_undone()
     {
         await using var route = lab.Cluster.OpenRoute(_run, "127.0.0.1", other.Port, "app2", "elsewhere", "it");
 
@@ -230,7 +230,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
     }
 
     [Fact]
-    public async Task Released_after_the_stop_clients_go_on_with_the_primary()
+    public async Task Clients_continue_on_the_primary_when_a_stopped_route_is_released()
     {
         await using var writers = RouteWriters.Start(lab.ConnectionString("app"));
         await using var route = Open();
@@ -255,7 +255,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
         await route.ReleaseAsync(Token);
     }
 
-    /// <summary>A client that has stopped the route and then is no more: neither its lock nor its pauses are kept alive.</summary>
+    /// <summary>Imitates a client that dies after stopping the route. Its lock and its pauses are not renewed.</summary>
     private async Task DieStoppedAsync()
     {
         await using var client = ClusterConnection.Open(lab.Info.ConfigFile, ShortBudgets);

@@ -121,7 +121,7 @@ public sealed class RealApplicationTests(ITestOutputHelper output)
             }
             catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.ReadOnlySqlTransaction)
             {
-                // The other side is in charge.
+                // The other database is active.
             }
         }
     }

@@ -19,7 +19,6 @@ internal sealed class RouteWriters : IAsyncDisposable
     private RouteWriters(string connectionString, int writers) =>
         _writers = [.. Enumerable.Range(0, writers).Select(writer => Task.Run(() => WriteAsync(connectionString, writer)))];
 
-    /// <summary>What went wrong, in words.</summary>
     public IReadOnlyCollection<string> Errors => _errors;
 
     /// <summary>Acknowledged rows by the port of the server that took them.</summary>

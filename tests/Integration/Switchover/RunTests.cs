@@ -45,7 +45,7 @@ public sealed class RunTests(PostgresInstance postgres)
     [InlineData(SwitchoverState.Idle)]
     [InlineData(SwitchoverState.Syncing, Traits = ["Run", "all"])]
     [InlineData(SwitchoverState.Executing, Traits = ["Run", "all"])]
-    public async Task A_participant_that_starts_aborts_and_the_current_database_stays_in_charge(SwitchoverState state)
+    public async Task A_new_participant_aborts_the_run_and_the_current_database_stays_active(SwitchoverState state)
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await using var source = new SwitchoverDataSource(pair.Options(Limits));
@@ -74,7 +74,7 @@ public sealed class RunTests(PostgresInstance postgres)
             Assert.False(connection.IsNext);
         }
 
-        // What was aborted can be run again, with the newcomer.
+        // An aborted run can be repeated with the new participant.
         executor.HangsWhile = null;
         await ReadyAsync(leader, 3);
         await leader.ExecuteAsync(Token);
@@ -82,7 +82,7 @@ public sealed class RunTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Without_somebody_who_can_lead_a_reset_ends_in_unknown()
+    public async Task A_reset_ends_in_Unknown_if_no_participant_can_run_the_move()
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await using var source = new SwitchoverDataSource(pair.Options(Limits with { ResetTimeout = TimeSpan.FromSeconds(2) }));
@@ -110,7 +110,7 @@ public sealed class RunTests(PostgresInstance postgres)
         await ReachAsync(participant.Node, SwitchoverState.Executing);
         Assert.True(application.IsPaused);
 
-        // Nobody can append: a lock on the log is as good as a dead server.
+        // A lock on the log blocks every append, as a dead server would.
         await using var blocker = await pair.Current.OpenConnectionAsync(Token);
         await using var transaction = await blocker.BeginTransactionAsync(Token);
         await new NpgsqlCommand("lock table pgcluster_switchover.log", blocker).ExecuteNonQueryAsync(Token);

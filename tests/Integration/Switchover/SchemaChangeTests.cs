@@ -49,7 +49,7 @@ public sealed class SchemaChangeTests(PublishingServers servers) : IClassFixture
     [InlineData("READ COMMITTED", PostgresErrorCodes.ReadOnlySqlTransaction)]
     [InlineData("REPEATABLE READ", PostgresErrorCodes.SerializationFailure)]
     [Trait("Run", "all")]
-    public async Task A_table_whose_statement_spans_the_flip_is_refused(string isolation, string state)
+    public async Task A_CREATE_TABLE_that_spans_the_cutover_is_refused(string isolation, string state)
     {
         var token = TestContext.Current.CancellationToken;
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, Schema);
@@ -72,7 +72,7 @@ public sealed class SchemaChangeTests(PublishingServers servers) : IClassFixture
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Other_changes_and_a_table_that_is_not_committed_stop_it_once_and_maintenance_does_not()
+    public async Task Other_DDL_and_an_uncommitted_table_stop_the_run_once_and_maintenance_does_not()
     {
         const string Change = "ALTER TYPE mood ADD VALUE 'sad'";
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, Schema);
@@ -106,7 +106,7 @@ public sealed class SchemaChangeTests(PublishingServers servers) : IClassFixture
     [InlineData(SwitchoverEngine.Logical)]
     [InlineData(SwitchoverEngine.Changelog)]
     [Trait("Run", "all")]
-    public async Task After_the_flip_no_table_is_made_in_the_old_database_or_left_in_the_new_one(SwitchoverEngine engine)
+    public async Task After_the_cutover_the_source_refuses_new_tables_and_a_new_target_table_blocks_the_rollback(SwitchoverEngine engine)
     {
         const string Notes = "CREATE TABLE notes (id int PRIMARY KEY)";
         const string Extra = "ALTER TABLE orders ADD extra int";

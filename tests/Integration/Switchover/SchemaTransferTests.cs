@@ -8,7 +8,7 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task SW_Schema_goes_over_in_two_parts_with_cycles_and_self_references_and_can_be_taken_back()
+    public async Task A_schema_with_cycles_and_self_references_is_copied_in_two_parts_and_can_be_removed()
     {
         var options = await servers.CreateAsync(
             Schemas.Hard + "CREATE SCHEMA pgcluster_switchover; CREATE TABLE pgcluster_switchover.own (id int); "
@@ -29,7 +29,7 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
         Assert.Equal((0L, 0L), (own, await CountAsync(databases, "SELECT count(*) FROM pg_publication")));
         Assert.Equal(1, await CountAsync(databases, "SELECT count(*) FROM pg_trigger WHERE tgname = 'touch'"));
 
-        // Another process knows only what was kept.
+        // Another process has only the saved inventory.
         using var other = new SchemaTransfer(databases, options, transfer.Before, TimeProvider.System);
         await other.UndoAsync(Token);
         using var look = new SchemaTransfer(databases, options, null, TimeProvider.System);
@@ -45,7 +45,7 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Schema_the_second_part_goes_on_where_it_was_interrupted()
+    public async Task An_interrupted_post_data_section_is_resumed()
     {
         var options = await servers.CreateAsync(Schemas.Hard);
         await using var databases = SwitchoverServers.Open(options);
@@ -67,14 +67,14 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Schema_workers_that_deadlock_leave_the_rest_to_one_of_them()
+    public async Task After_a_deadlock_one_worker_restores_the_remaining_objects()
     {
         var options = await servers.CreateAsync(Schemas.Hard) with { Jobs = 4 };
         await using var databases = SwitchoverServers.Open(options);
         using var transfer = new SchemaTransfer(databases, options, null, TimeProvider.System);
         await transfer.PreDataAsync(Token);
 
-        // The server ends one of two transactions that wait for each other with this error. What a sequence has given stays given.
+        // Imitates the server's deadlock error. Sequence values are not rolled back.
         await SwitchoverServers.ExecuteAsync(
             options.TargetUri,
             """
@@ -90,7 +90,7 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Schema_only_chosen_schemas_go_over()
+    public async Task Only_the_selected_schemas_are_copied()
     {
         const string Two =
             "CREATE SCHEMA \"My.Schema*\"; CREATE TABLE \"My.Schema*\".t (id int PRIMARY KEY); CREATE SCHEMA other; "
@@ -105,7 +105,7 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
     }
 
     [Fact]
-    public async Task SW_Schema_a_table_that_is_there_is_named_and_nothing_is_made()
+    public async Task An_existing_target_table_is_reported_and_nothing_is_created()
     {
         var options = await servers.CreateAsync("CREATE TABLE aa (id int); CREATE TABLE bb (id int)", "CREATE TABLE bb (other text)");
         await using var databases = SwitchoverServers.Open(options);

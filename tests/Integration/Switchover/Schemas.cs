@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>Schemas with what makes a switchover hard.</summary>
+/// <summary>Schemas that are difficult to move.</summary>
 internal static class Schemas
 {
     public const string Hard = """"

@@ -84,7 +84,7 @@ internal sealed class SwitchoverLoad : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns when no writer is at work; fails with what made one give up.</summary>
+    /// <summary>Waits for all writers to stop, and throws the error of any that failed.</summary>
     public async Task StopAsync()
     {
         await _stop.CancelAsync();
@@ -125,7 +125,7 @@ internal sealed class SwitchoverLoad : IAsyncDisposable
             }
             catch (PostgresException e) when (e.SqlState[..2] is "23" or "40" && e.ConstraintName is not ("employee_pkey" or "audit_pkey"))
             {
-                // Writers are in each other's way, and take values that are taken; but never one of a sequence.
+                // Conflicts and duplicate values are expected, but never a duplicate sequence value.
                 await ExecuteAsync(connection, "ROLLBACK");
             }
             catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.ReadOnlySqlTransaction)

@@ -27,7 +27,7 @@ public sealed class SwitchoverServers : IAsyncLifetime
         await Target.DisposeAsync();
     }
 
-    /// <summary>Makes a database on both, with these statements in them.</summary>
+    /// <summary>Creates a database on each server, and runs these statements in them.</summary>
     public async Task<SwitchoverOptions> CreateAsync(string source = "", string target = "", string like = "")
     {
         var name = string.Create(CultureInfo.InvariantCulture, $"Shop {Interlocked.Increment(ref _databases)}");

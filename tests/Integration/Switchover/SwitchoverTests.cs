@@ -50,7 +50,7 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
         Assert.Equal(move.SourceAddress, back.NewPrimary);
         await CommittedAsync(load, 500);
 
-        // Nobody writes any more, so that both sides can be compared to the last sequence.
+        // Stops the writers, so that both sides can be compared including their sequences.
         await load.StopAsync();
         OperationReport again = await RunAsync(switchover, rollback: true);
         Assert.Equal(move.TargetAddress, again.NewPrimary);

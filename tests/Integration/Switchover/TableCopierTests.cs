@@ -9,7 +9,7 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Every_table_arrives_whatever_refers_to_it_and_is_emptied_when_asked()
+    public async Task Every_table_is_copied_despite_foreign_keys_and_is_truncated_on_request()
     {
         await using var two = await TwoDatabases.CreateAsync(server, NastySchema.Schema, NastySchema.Rows);
         await TwoDatabases.ExecuteAsync(two.Target, NastySchema.Rows);
@@ -41,7 +41,7 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task A_row_the_target_refuses_fails_the_copy_with_the_servers_words_and_leaves_no_half_table()
+    public async Task A_rejected_row_fails_the_copy_with_the_server_error_and_leaves_no_partial_table()
     {
         await using var two = await TwoDatabases.CreateAsync(
             server, "CREATE TABLE item (id integer PRIMARY KEY, v text)",
@@ -54,7 +54,7 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
     }
 
     [Fact]
-    public async Task A_role_that_may_not_leave_triggers_out_is_told_what_it_lacks()
+    public async Task A_role_that_may_not_set_session_replication_role_is_refused()
     {
         await using var two = await TwoDatabases.CreateAsync(server, "CREATE TABLE item (id integer PRIMARY KEY)", "SELECT 1");
         await TwoDatabases.ExecuteAsync(two.Target, "DROP ROLE IF EXISTS mover; CREATE ROLE mover LOGIN");

@@ -33,7 +33,7 @@ public sealed class TrialTests(PublishingServers servers)
     [Theory]
     [InlineData(SwitchoverEngine.Logical)]
     [InlineData(SwitchoverEngine.Changelog)]
-    public async Task A_check_finds_the_rows_of_the_table_that_it_looks_into(SwitchoverEngine engine)
+    public async Task A_check_constraint_finds_the_rows_of_the_table_that_it_queries(SwitchoverEngine engine)
     {
         await using var move = await Move.CreateAsync(servers, engine, """
             CREATE TABLE things (id int PRIMARY KEY, kind text); CREATE TABLE kinds (name text PRIMARY KEY);
@@ -76,7 +76,7 @@ public sealed class TrialTests(PublishingServers servers)
     }
 
     [Fact]
-    public async Task A_server_that_does_not_get_into_the_other_is_found_and_each_has_its_own_address_on_the_way_back()
+    public async Task Preflight_detects_an_unusable_route_between_the_servers_and_each_direction_has_its_own_address()
     {
         await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, "CREATE TABLE t (id int PRIMARY KEY)");
         move.Options = move.Options with

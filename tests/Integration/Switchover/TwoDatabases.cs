@@ -38,7 +38,7 @@ internal sealed class TwoDatabases : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    /// <summary>Makes both; the schema is in both, the rows in the source.</summary>
+    /// <summary>Creates both databases with the schema. Only the source gets the rows.</summary>
     public static async Task<TwoDatabases> CreateAsync(PostgresInstance server, string schema, string rows)
     {
         var two = new TwoDatabases(server);
@@ -88,7 +88,7 @@ internal sealed class TwoDatabases : IAsyncDisposable
     /// <summary>Fails when a table differs.</summary>
     public async Task AssertEqualAsync() => Assert.Equal(await ChecksumsAsync(Source), await ChecksumsAsync(Target));
 
-    /// <summary>Objects of switchovers on both sides.</summary>
+    /// <summary>Counts the objects of database moves on both sides.</summary>
     public async Task<long> ObjectsAsync() => await ScalarAsync<long>(Source, Objects) + await ScalarAsync<long>(Target, Objects);
 
     public async ValueTask DisposeAsync()

@@ -14,11 +14,12 @@ public sealed class TogetherTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Run", "all")]
-    public Task Every_step_once() => RunAsync(Variable("SEED") ?? 1, Variable("STEPS") ?? Steps.Length);
+    public Task The_cluster_survives_every_step_once() => RunAsync(Variable("SEED") ?? 1, Variable("STEPS") ?? Steps.Length);
 
     [Fact]
     [Trait("Run", "soak")]
-    public Task Three_hundred_steps_with_a_new_seed() => RunAsync(Variable("SEED") ?? Random.Shared.Next(), Variable("STEPS") ?? 300);
+    public Task The_cluster_survives_three_hundred_steps_with_a_new_seed() =>
+        RunAsync(Variable("SEED") ?? Random.Shared.Next(), Variable("STEPS") ?? 300);
 
     private static int? Variable(string name) =>
         Environment.GetEnvironmentVariable("PGCLUSTER_TEST_" + name) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
@@ -76,7 +77,7 @@ public sealed class TogetherTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>The step may make the backup fail, but must not make it hang.</summary>
+    /// <summary>The backup may fail because of the step, but must not hang.</summary>
     private static async Task TryBackUpAsync(TogetherLab lab) => Assert.True(
         await Record.ExceptionAsync(() => lab.BackUpAsync(BackupType.Incremental).WaitAsync(TogetherLab.Patience, ClusterLab.Token))
             is null or PgClusterException,

@@ -22,11 +22,11 @@ public sealed class RestoreLedgerTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Run", "all")]
-    public Task A_few_restores() => RunAsync(1, rounds: 6);
+    public Task A_few_random_restores_match_the_ledger() => RunAsync(1, rounds: 6);
 
     [Fact]
     [Trait("Run", "soak")]
-    public Task Fifty_restores_with_a_new_seed() => RunAsync(Random.Shared.Next(), rounds: 50);
+    public Task Fifty_random_restores_with_a_new_seed_match_the_ledger() => RunAsync(Random.Shared.Next(), rounds: 50);
 
     private async Task RunAsync(int seed, int rounds)
     {

@@ -9,7 +9,7 @@ public sealed class TemporaryServerTests(SingleBackupLab lab) : IClassFixture<Si
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task It_has_the_settings_that_the_data_needs_and_starts_no_background_worker()
+    public async Task A_temporary_server_has_the_required_settings_and_starts_no_background_worker()
     {
         var origins = await lab.WriteAsync(
             "SELECT min(name) FROM pg_settings WHERE name IN ('max_active_replication_origins', 'max_replication_slots')");

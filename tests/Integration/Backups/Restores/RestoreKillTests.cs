@@ -20,7 +20,7 @@ public sealed class RestoreKillTests(BackupLab lab) : IClassFixture<BackupLab>
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public async Task The_cluster_ends_as_the_old_or_the_restored_one(string victim, string step)
+    public async Task A_kill_during_a_restore_leaves_either_the_old_or_the_restored_cluster(string victim, string step)
     {
         await lab.WriteAsync("DROP TABLE IF EXISTS state; CREATE TABLE state AS SELECT 'restored' AS name");
         await lab.BackUpAsync(BackupType.Incremental);

@@ -12,8 +12,8 @@ using PgCluster.Tests.Integration.Handoff;
 namespace PgCluster.Tests.Integration.Upgrade;
 
 /// <summary>
-/// The leader's agent is followed again and again while new connections come all the time and streams are open: nobody is refused or reset,
-/// and it goes on leading.
+/// Upgrades the leader's agent repeatedly under new connections and open streams. No connection is refused or reset, and the leader does
+/// not change.
 /// </summary>
 [Collection(UpgradeLoadGroup.Name)]
 [Trait("Run", "soak")]
@@ -21,25 +21,25 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
 {
     private const int ConnectionsPerSecond = 1000;
 
-    // What two busy cores manage that the servers, the agents and the load share.
+    // The rate that two cores sustain when the servers, the agents and the load share them.
     private const int LeastPerSecond = 200;
 
     private const int Streams = 200;
 
-    // Of a client that comes while one agent hands over to the next, on the same two cores.
+    // For a client that connects during a handoff, on the same two cores.
     private static readonly TimeSpan LongestWait = TimeSpan.FromSeconds(5);
 
-    // Of a timer beside the clock.
+    // The tolerance between a timer and the clock.
     private static readonly TimeSpan ClockStep = TimeSpan.FromMilliseconds(50);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public Task Three_upgrades_under_load() => UpgradeAsync(3);
+    public Task Three_upgrades_under_load_fail_no_connection() => UpgradeAsync(3);
 
     [Fact(Explicit = true)]
     [Trait("Run", "soak")]
-    public Task Twenty_upgrades_under_load() => UpgradeAsync(20);
+    public Task Twenty_upgrades_under_load_fail_no_connection() => UpgradeAsync(20);
 
     private async Task UpgradeAsync(int upgrades)
     {
@@ -70,7 +70,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
                 await Poll.UntilAsync($"the old {name} has ended", () => !old.IsRunning, TimeSpan.FromMinutes(3));
                 Assert.True(successor.IsRunning, LogOf(name));
 
-                // All of the old process were open at its deadline and told then, and all are open on the new one.
+                // The old process closed all its streams at the deadline, and all are open on the new process.
                 var (ended, seconds) = LastDrain(name);
                 Assert.Equal(Streams, ended);
                 Assert.True(seconds > (UpgradeLab.DrainTimeout - ClockStep).TotalSeconds, $"its streams went on for {seconds} s");
@@ -110,7 +110,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
         await lab.WaitUntilLedAsync();
     }
 
-    /// <summary>Who has led meanwhile; while etcd does not answer nobody is seen.</summary>
+    /// <summary>Collects the leaders. None is observed while etcd does not respond.</summary>
     private async Task<IReadOnlyCollection<string>> LeadersAsync(CancellationToken stop)
     {
         HashSet<string> seen = [];
@@ -122,7 +122,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
             }
             catch (PgClusterException)
             {
-                // Asked again.
+                // The next iteration retries.
             }
 
             await Task.Delay(50, CancellationToken.None);
@@ -131,9 +131,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
         return seen;
     }
 
-    /// <summary>
-    /// What the last process that was followed has logged: how many streams it told to end, and how long they had gone on.
-    /// </summary>
+    /// <summary>The number and duration of the streams that the last replaced process closed, from its log.</summary>
     private (int Count, double Seconds) LastDrain(string name)
     {
         var line = JsonElement.Parse(

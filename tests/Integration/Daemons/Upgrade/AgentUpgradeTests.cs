@@ -11,7 +11,7 @@ using PgCluster.Tests.Integration.Handoff;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>Real agents and proxies that are followed by others: what they hold goes on, and whoever calls them does not notice.</summary>
+/// <summary>In-place upgrades of real agents and proxies preserve their state and do not affect callers.</summary>
 [Collection<UpgradeCluster>]
 public sealed class AgentUpgradeTests(UpgradeLab lab)
 {
@@ -19,7 +19,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task The_leaders_agent_is_followed_again_and_again_and_no_call_fails()
+    public async Task Repeated_upgrades_of_the_leader_agent_fail_no_call()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -46,8 +46,8 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
             }
         }, Token)).Append(Task.Run(async () =>
         {
-            // As a load balancer, which takes a server out after two looks in two seconds that failed: on a busy machine the agent's own
-            // look at its server may be late.
+            // Acts like a load balancer, which removes a server after two failed probes in two seconds. On a busy machine, the agent's own
+            // probe may be late.
             var address = new Uri($"http://{lab.Config.Nodes.Single(n => n.Name == primary).Http}/primary");
             var good = Stopwatch.GetTimestamp();
             while (!stop.IsCancellationRequested)
@@ -88,7 +88,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_pause_goes_on_under_its_lease_and_ends_by_it()
+    public async Task A_pause_survives_an_upgrade_and_expires_with_its_lease()
     {
         await lab.WaitUntilSoundAsync();
         var node = (await lab.Cluster.GetNodesAsync(Token)).First(n => n.Role == NodeRole.Standby).Name;
@@ -104,7 +104,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
         Assert.Equal(Reason.Cancelled, (await Assert.ThrowsAsync<PgClusterException>(
             () => keeper.PauseAsync("op0", "ann", TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1), Token))).Reason);
 
-        // Shorter now, and it is the next one's to end.
+        // Shortens the pause, which the successor must then expire.
         await keeper.PauseAsync("op1", "ann", TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(6), Token);
         await FollowAsync("agent-" + node);
         await Poll.UntilAsync("the pause is over", async () => (await keeper.GetAsync(Token)).State == PoolerState.Active);
@@ -115,7 +115,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
     }
 
     [Fact]
-    public async Task A_proxy_is_followed_with_its_pause_and_its_address()
+    public async Task An_upgraded_proxy_keeps_its_pause_and_its_address()
     {
         await lab.WaitUntilSoundAsync();
         var config = lab.Config.Poolers.Single(p => p.Node.Length == 0);
@@ -130,7 +130,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task One_that_cannot_go_on_from_what_the_agent_knew_leaves_it_at_work()
+    public async Task A_successor_that_rejects_the_state_leaves_the_old_agent_running()
     {
         await lab.WaitUntilSoundAsync();
         var node = await lab.PrimaryAsync();
@@ -166,7 +166,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Several_old_processes_live_on_for_their_streams_and_each_ends_with_them_or_by_a_signal()
+    public async Task Each_old_process_runs_until_its_streams_end_or_it_receives_a_signal()
     {
         await lab.WaitUntilSoundAsync();
         var node = (await lab.Cluster.GetNodesAsync(Token)).First(n => n.Role == NodeRole.Standby).Name;
@@ -208,7 +208,7 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
 
     private async Task<LeaderRecord?> LeaderAsync() => LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value);
 
-    /// <summary>Starts another one, and waits until the one before it has ended.</summary>
+    /// <summary>Starts a successor, and waits until its predecessor has exited.</summary>
     private async Task FollowAsync(string name)
     {
         var old = lab.Process(name);

@@ -10,16 +10,14 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>
-/// Real daemons that are asked who they are, and told to be followed, rehearsed and stopped, as Update-PgDaemon and its kin do it.
-/// </summary>
+/// <summary>Lists, upgrades, trial-upgrades and stops real daemons, as Update-PgDaemon and the related cmdlets do.</summary>
 [Collection<UpgradeCluster>]
 public sealed class DaemonUpgradeTests(UpgradeLab lab)
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Every_daemon_is_listed_once_with_what_it_is()
+    public async Task Every_daemon_is_listed_once_with_its_details()
     {
         await lab.WaitUntilSoundAsync();
         var (daemons, silent) = await lab.Cluster.Daemons.ListAsync(Token);
@@ -42,7 +40,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
     }
 
     [Fact]
-    public async Task All_are_followed_one_by_one_and_the_primarys_agent_last()
+    public async Task Daemons_are_upgraded_one_at_a_time_and_the_agent_of_the_primary_last()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -73,7 +71,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
     }
 
     [Fact]
-    public async Task A_rehearsal_changes_nothing_and_says_what_could_be_taken_over()
+    public async Task A_trial_upgrade_changes_nothing_and_reports_the_listeners()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -94,7 +92,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_successor_that_does_not_come_to_work_is_reported_and_the_daemon_goes_on()
+    public async Task A_successor_that_fails_to_start_is_reported_and_the_old_daemon_continues()
     {
         await lab.WaitUntilSoundAsync();
         var node = (await lab.Cluster.GetNodesAsync(Token)).First(n => n.Role == NodeRole.Standby).Name;
@@ -107,7 +105,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
             Assert.False(rehearsal.Succeeded);
             Assert.Contains("exited with code", rehearsal.Detail, StringComparison.Ordinal);
 
-            // And of an upgrade nothing is begun.
+            // The upgrade does not start either.
             var request = new DaemonUpgradeRequest { Names = [agent.Name], Actor = "ann@test" };
             var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
             Assert.Equal(OperationOutcome.RolledBack, report.Outcome);
@@ -130,7 +128,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task What_is_gone_is_refused_by_name()
+    public async Task A_request_for_a_replaced_or_unknown_daemon_is_refused()
     {
         await lab.WaitUntilSoundAsync();
         var name = $"proxy-{lab.Config.Poolers[0].Name}";
@@ -148,7 +146,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task One_that_is_stopped_has_ended_when_that_returns()
+    public async Task Stopping_a_daemon_returns_after_it_has_exited()
     {
         await lab.WaitUntilSoundAsync();
         var node = (await lab.Cluster.GetNodesAsync(Token)).First(n => n.Role == NodeRole.Standby).Name;
@@ -173,7 +171,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_service_manager_that_waits_for_it_is_told_who_is_at_work()
+    public async Task The_service_manager_is_notified_of_the_active_process()
     {
         await lab.WaitUntilSoundAsync();
         var pooler = lab.Config.Poolers[0].Name;
@@ -199,7 +197,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task An_observer_is_followed_at_a_signal_and_answers_all_the_while()
+    public async Task A_signal_upgrades_an_observer_without_interrupting_its_responses()
     {
         await lab.WaitUntilSoundAsync();
         using var ports = new LoopbackPorts();

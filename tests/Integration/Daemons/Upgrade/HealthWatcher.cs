@@ -26,7 +26,7 @@ internal sealed class HealthWatcher : IAsyncDisposable
         _running = Task.Run(RunAsync);
     }
 
-    /// <summary>How many streams of it have said SERVING.</summary>
+    /// <summary>The number of streams that have reported SERVING.</summary>
     public int Opened => Volatile.Read(ref _opened);
 
     /// <summary>When each stream was told to end, as <see cref="Stopwatch"/> has it.</summary>
@@ -41,10 +41,9 @@ internal sealed class HealthWatcher : IAsyncDisposable
         }
     }
 
-    /// <summary>What else ended a stream; null while nothing has.</summary>
+    /// <summary>Any other error that ended a stream, or null.</summary>
     public string? Failure { get; private set; }
 
-    /// <summary>Leaves.</summary>
     public async ValueTask DisposeAsync()
     {
         if (!_running.IsCompleted)

@@ -9,9 +9,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>
-/// Agents and proxies of the first release and today's in one cluster, as they are while an upgrade rolls, and while it is taken back.
-/// </summary>
+/// <summary>A cluster with daemons of the first release and of the current version, as during a rolling upgrade or downgrade.</summary>
 [Trait("Run", "soak")]
 [Collection(nameof(ReleasedAgent))]
 public sealed class MixedVersionTests(EarlyReleaseLab lab, FirstRelease released)
@@ -20,7 +18,7 @@ public sealed class MixedVersionTests(EarlyReleaseLab lab, FirstRelease released
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Half_of_a_cluster_of_the_first_release_fails_over_and_takes_over_and_follows_in_both_directions()
+    public async Task A_cluster_mixed_with_the_first_release_supports_failovers_upgrades_and_downgrades()
     {
         await lab.WaitUntilSoundAsync();
         var (old, _) = await AgentProgram.PrepareAsync(
@@ -59,7 +57,7 @@ public sealed class MixedVersionTests(EarlyReleaseLab lab, FirstRelease released
 
         await FailOverAsync("pg01");
 
-        // The leader's agent is an old one now: today's follows it, and the old one that.
+        // The leader's agent is an old one here. It is upgraded and then downgraded.
         await using (var meter = await lab.StartWritersAsync(8))
         {
             await lab.ReplaceAsync("agent-pg01", null);

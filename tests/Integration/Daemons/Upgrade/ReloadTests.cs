@@ -15,7 +15,7 @@ public sealed class ReloadTests(UpgradeLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task It_fails_when_the_successor_does_and_returns_when_one_has_taken_over()
+    public async Task A_reload_fails_if_the_successor_fails_and_otherwise_waits_for_the_handoff()
     {
         await lab.WaitUntilSoundAsync();
         var old = await ActivePidAsync();

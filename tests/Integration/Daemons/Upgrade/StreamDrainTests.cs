@@ -45,7 +45,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_drain_does_not_wait_for_streams_and_they_go_on_until_the_deadline()
+    public async Task The_drain_does_not_wait_for_streams_and_they_stay_open_until_the_deadline()
     {
         await StartAsync();
         using var channel = GrpcConnection.Open(new Uri($"http://{_address}"));
@@ -66,7 +66,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task When_the_last_stream_has_ended_nothing_is_waited_for()
+    public async Task The_wait_for_streams_ends_when_the_last_stream_closes()
     {
         await StartAsync(TimeSpan.FromHours(1));
         using var channel = GrpcConnection.Open(new Uri($"http://{_address}"));
@@ -80,7 +80,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_signal_ends_them_at_once()
+    public async Task A_signal_closes_the_streams_immediately()
     {
         await StartAsync(TimeSpan.FromHours(1));
         using var channel = GrpcConnection.Open(new Uri($"http://{_address}"));
@@ -109,7 +109,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_request_that_comes_late_over_the_connection_of_a_stream_is_refused_untouched()
+    public async Task A_late_request_on_the_connection_of_a_stream_is_refused_unprocessed()
     {
         await StartAsync(TimeSpan.FromHours(1));
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -120,7 +120,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Whoever_comes_waits_for_the_successor_and_is_refused_when_there_is_none()
+    public async Task A_new_client_waits_for_the_successor_and_is_refused_if_there_is_none()
     {
         await StartAsync(TimeSpan.FromHours(1));
         using var channel = GrpcConnection.Open(new Uri($"http://{_address}"));
@@ -140,7 +140,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task When_nobody_follows_the_next_server_of_the_process_serves_and_the_streams_end()
+    public async Task Without_a_successor_the_process_serves_again_and_closes_the_old_streams()
     {
         await StartAsync(TimeSpan.FromHours(1));
         using var channel = GrpcConnection.Open(new Uri($"http://{_address}"));
@@ -162,7 +162,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Whoever_comes_before_a_server_opens_waits_for_it_or_for_the_next_on_the_same_socket()
+    public async Task An_early_client_waits_until_a_server_opens_on_the_socket()
     {
         await StartAsync();
         await DrainAsync();
@@ -173,7 +173,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
         var waiting = HealthCheckCall.AskAsync(IPEndPoint.Parse(_address.ToString()));
         Assert.NotSame(waiting, await Task.WhenAny(waiting, Task.Delay(TimeSpan.FromMilliseconds(200), Token)));
 
-        // As one that is refused by the process before it.
+        // Like a successor that its predecessor refuses.
         await _server.DisposeAsync();
         _server = DaemonServer.Create(_address, null, new ClusterConfig { Name = "it" }, _handoff, TimeProvider.System);
         _server.Serve();
@@ -184,7 +184,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_migration_for_pgsql_cluster_managers_client_is_waited_for()
+    public async Task The_drain_waits_for_a_pgcm_migration()
     {
         await StartAsync();
         var moved = new TaskCompletionSource<(string, string)>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -206,7 +206,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
     [Theory]
     [InlineData("127.0.0.0/24", true)]
     [InlineData("127.0.0.9", false)]
-    public async Task That_client_is_served_from_the_addresses_that_are_named(string clients, bool isServed)
+    public async Task A_pgcm_client_is_served_only_from_the_configured_addresses(string clients, bool isServed)
     {
         await StartAsync();
         var address = new HostPort("127.0.0.1", _ports.Take());

@@ -12,7 +12,7 @@ public sealed class TlsUpgradeTests(FirstRelease released) : IClassFixture<First
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task It_goes_on_with_its_files_and_is_told_that_its_certificates_have_no_roles()
+    public async Task An_upgraded_cluster_keeps_its_certificates_and_warns_that_they_have_no_roles()
     {
         await using var lab = new Lab(released.Program);
         await lab.InitializeAsync();

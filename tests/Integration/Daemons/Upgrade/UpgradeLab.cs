@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>A cluster whose daemons can be followed by others.</summary>
+/// <summary>A cluster whose daemons can be upgraded in place.</summary>
 public class UpgradeLab : ClusterLab
 {
     private const int Accepts = 5022;
@@ -12,19 +12,19 @@ public class UpgradeLab : ClusterLab
 
     private readonly string _directory = Path.Combine(Path.GetTempPath(), "pgcluster-" + Guid.NewGuid().ToString("N")[..8]);
 
-    /// <summary>How long streams go on in a process that was followed.</summary>
+    /// <summary>How long streams stay open in a replaced process.</summary>
     public static TimeSpan DrainTimeout { get; } = TimeSpan.FromSeconds(5);
 
     protected override Dictionary<string, string> Settings =>
         new() { ["agent.handoff_directory"] = _directory, ["agent.drain_timeout"] = "5s" };
 
-    /// <summary>Where a daemon of the cluster finds the one before it.</summary>
+    /// <summary>The handoff directory of a daemon.</summary>
     public string DirectoryOf(string daemon) => Path.Combine(_directory, Config.Name, daemon);
 
     public string LogTail(string daemon) =>
         string.Join('\n', File.ReadLines(Info.Processes.Single(p => p.Name == daemon).LogFile).TakeLast(60));
 
-    /// <summary>Starts a program that takes the work of a running daemon over; null for the program that the lab was made with.</summary>
+    /// <summary>Upgrades a running daemon in place. A null program means the lab's original one.</summary>
     public async Task ReplaceAsync(string daemon, string? program)
     {
         var before = Process(daemon);
@@ -34,7 +34,7 @@ public class UpgradeLab : ClusterLab
         await WaitUntilSoundAsync();
     }
 
-    /// <summary>For how long nobody accepted at each upgrade of an agent, as the two processes have logged it.</summary>
+    /// <summary>How long neither process accepted connections during each upgrade, from the agent's log.</summary>
     public IReadOnlyList<TimeSpan> Gaps(string name)
     {
         List<TimeSpan> gaps = [];

@@ -1,6 +1,6 @@
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>A load that takes all there is of two cores: nothing else runs beside it.</summary>
+/// <summary>These tests saturate two cores, so they run alone.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 [Trait("Lease", "short")]
 public static class UpgradeLoadGroup

@@ -77,7 +77,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task The_connections_that_it_may_open_are_those_of_its_pools_up_to_each_databases_limit()
+    public async Task The_server_connection_limit_sums_the_pool_sizes_up_to_the_limit_of_each_database()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(
             postgres,
@@ -89,7 +89,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task The_limit_of_transactions_is_read_where_there_is_one()
+    public async Task The_transaction_timeout_is_read_where_it_is_supported()
     {
         PgBouncerServer.Needs(25, "has no transaction_timeout");
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
@@ -99,12 +99,12 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         Assert.Equal(12, (await console.LookAsync(Token)).Counts.Settings!.TransactionTimeoutSeconds);
     }
 
-    /// <summary>What the checkup warns of: a query that is short enough is given up because its client had to wait before.</summary>
+    /// <summary>The health check warns of this: a short query fails because the wait before it counts.</summary>
     [Theory]
     [Trait("Run", "all")]
     [InlineData("query_timeout = 2", 2.5)]
     [InlineData("query_wait_timeout = 2", 4)]
-    public async Task A_pause_that_lasts_longer_than_pgbouncer_lets_clients_wait_costs_them_their_query(string setting, double seconds)
+    public async Task A_pause_longer_than_a_PgBouncer_timeout_fails_the_waiting_query(string setting, double seconds)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await SetAsync(bouncer, setting);
@@ -130,7 +130,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Databases_are_shown_with_what_they_lead_to()
+    public async Task Databases_are_listed_with_their_target_servers()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
@@ -259,7 +259,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task User_without_the_right_to_pause_is_told_so()
+    public async Task A_user_without_the_privilege_to_pause_gets_an_error()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = new PgBouncerConsole(bouncer.Socket, "stats", () => PgBouncerServer.Password, TimeProvider.System);
@@ -333,7 +333,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Pause_whose_caller_leaves_is_lifted()
+    public async Task A_cancelled_pause_is_lifted()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
@@ -352,7 +352,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Token_that_has_ended_already_pauses_nothing()
+    public async Task An_already_cancelled_token_pauses_nothing()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
@@ -383,7 +383,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Prepared_pause_covers_a_database_that_came_since_and_leaves_out_one_that_went()
+    public async Task A_prepared_pause_includes_an_added_database_and_skips_a_removed_one()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(
             postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres\nold = host=127.0.0.1 port={0} dbname=postgres");
@@ -427,7 +427,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Token_that_ends_at_any_moment_of_a_pause_leaves_nothing_paused(bool prepared)
+    public async Task Cancellation_at_any_moment_of_a_pause_leaves_nothing_paused(bool prepared)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(
             postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres\n" + OnDemand);
@@ -491,7 +491,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Kept_connection_that_was_cut_is_opened_again_without_anyone_noticing()
+    public async Task A_broken_cached_connection_is_reopened_transparently()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var relay = new Relay(bouncer.Port);
@@ -557,7 +557,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Client_of_a_database_that_is_made_on_demand_during_a_pause_waits_too()
+    public async Task A_client_of_a_database_created_on_demand_during_a_pause_also_waits()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, databases: OnDemand);
         await using var console = bouncer.Console();
@@ -572,7 +572,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Pause_of_a_database_on_demand_that_has_vanished_from_view_is_resumed_by_a_successor()
+    public async Task A_successor_resumes_a_paused_on_demand_database_that_is_no_longer_listed()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, databases: OnDemand);
         await OpenAndSelectAsync(bouncer, "template1");
@@ -591,7 +591,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Pause_of_somebody_else_is_joined_and_left_to_him()
+    public async Task An_external_pause_is_joined_and_is_not_resumed()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
@@ -612,7 +612,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Pause_is_not_reached_while_the_pause_of_somebody_else_still_waits()
+    public async Task A_pause_does_not_complete_while_an_external_pause_is_still_waiting()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
@@ -634,7 +634,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Global_resume_by_somebody_else_does_not_let_clients_through()
+    public async Task An_external_global_resume_does_not_release_the_clients()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
@@ -695,7 +695,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await (sameConsole ? console : another).ResumeAsync(Token);
         await AssertServesAsync(bouncer, console);
 
-        // PgBouncer owes the call an answer for ever now: it must end all the same.
+        // PgBouncer will never answer this call, which must still return.
         var error = await Assert.ThrowsAsync<PgClusterException>(() => pausing.WaitAsync(TimeSpan.FromSeconds(20), Token));
         Assert.Equal(Reason.PauseTimeout, error.Reason);
         await AssertServesAsync(bouncer, console);
@@ -748,7 +748,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Counts_say_who_is_served_and_who_waits()
+    public async Task The_counts_report_active_and_waiting_clients()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, poolMode: "session");
         await using var console = bouncer.Console();
@@ -781,7 +781,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Call_whose_token_ends_leaves_the_console_usable()
+    public async Task A_cancelled_call_leaves_the_console_usable()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();

@@ -9,9 +9,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.PgBouncer;
 
-/// <summary>
-/// What a real PgBouncer hands over to another process, what it does not, and that the old one goes on when the other does not come to it.
-/// </summary>
+/// <summary>The online restart of a real PgBouncer. The old process continues if the new one fails.</summary>
 [Collection(PgBouncerGroup.Name)]
 public sealed class PgBouncerRestartTests
 {
@@ -29,7 +27,7 @@ public sealed class PgBouncerRestartTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Ten_restarts_in_a_row_are_not_noticed_by_clients_at_work_in_a_transaction_in_a_session_or_connecting()
+    public async Task Ten_restarts_do_not_affect_active_or_connecting_clients()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(
             _postgres,
@@ -127,7 +125,7 @@ public sealed class PgBouncerRestartTests
     }
 
     [Fact]
-    public async Task File_that_was_replaced_is_what_is_started_and_what_is_otherwise_is_said()
+    public async Task A_restart_runs_the_replaced_program_and_reports_changed_settings()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(_postgres, more: Log, copy: true);
         await using var client = await bouncer.OpenClientAsync();
@@ -157,7 +155,7 @@ public sealed class PgBouncerRestartTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Pooler_without_a_log_that_can_be_handed_on_and_one_that_is_paused_are_left_as_they_are()
+    public async Task A_restart_is_refused_without_a_log_file_or_while_paused_or_disabled()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(_postgres);
         await using var console = bouncer.Console();
@@ -195,9 +193,9 @@ public sealed class PgBouncerRestartTests
         await AskAsync(client, "SELECT 'served'");
     }
 
-    /// <summary>With another socket in its file PgBouncer finds nobody to take over from, and begins beside the old one.</summary>
+    /// <summary>With another socket in its configuration, PgBouncer does not find the old process and starts beside it.</summary>
     [Fact]
-    public async Task New_process_that_begins_beside_the_old_one_is_ended()
+    public async Task A_new_process_that_does_not_find_the_old_one_is_terminated()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(_postgres, more: "logfile = {0}/pgbouncer.log\n");
         await using var client = await bouncer.OpenClientAsync();
@@ -220,7 +218,7 @@ public sealed class PgBouncerRestartTests
     [Theory]
     [InlineData(false)]
     [InlineData(true, Traits = ["Run", "all"])]
-    public async Task New_process_that_cannot_read_its_file_leaves_the_old_one_at_work(bool daemon)
+    public async Task A_new_process_with_an_invalid_configuration_leaves_the_old_one_running(bool daemon)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(_postgres, more: Log, daemon: daemon);
         await using var client = await bouncer.OpenClientAsync();
@@ -238,12 +236,10 @@ public sealed class PgBouncerRestartTests
         await transaction.CommitAsync(Token);
     }
 
-    /// <summary>
-    /// A client that is half way through its login keeps PgBouncer from handing over; after suspend_timeout it would drop it.
-    /// </summary>
+    /// <summary>An unfinished login blocks the online restart. PgBouncer would drop that client after suspend_timeout.</summary>
     [Fact]
     [Trait("Run", "all")]
-    public async Task Takeover_that_would_cost_a_client_its_connection_is_taken_back_in_time()
+    public async Task An_online_restart_that_would_drop_a_client_is_rolled_back_in_time()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(_postgres, more: Log + "suspend_timeout = 2\n");
         await using var client = await bouncer.OpenClientAsync();
@@ -274,7 +270,7 @@ public sealed class PgBouncerRestartTests
     }
 
     [Fact]
-    public async Task While_clients_wait_for_a_server_nothing_is_begun()
+    public async Task A_restart_is_refused_while_clients_wait_for_a_server()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(
             _postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres pool_size=1", more: Log);
@@ -297,7 +293,7 @@ public sealed class PgBouncerRestartTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Clients_under_tls_are_counted_kept_from_harm_and_dropped_when_that_is_asked_for()
+    public async Task TLS_clients_prevent_a_restart_unless_dropping_them_is_allowed()
     {
         using var certificates = new TestCertificates(IPAddress.Loopback);
         await using var bouncer = await PgBouncerServer.StartAsync(

@@ -121,7 +121,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Keeper_lifts_a_pause_that_expires_and_one_that_a_predecessor_left()
+    public async Task The_controller_lifts_an_expired_pause_and_a_pause_left_by_its_predecessor()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();

@@ -17,7 +17,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_checkup_looks_at_the_settings_that_pgbouncer_works_by()
+    public async Task The_health_check_reads_the_effective_PgBouncer_settings()
     {
         await lab.WaitUntilSoundAsync();
         var sound = await lab.Cluster.CheckAsync(Token);
@@ -39,7 +39,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
         Assert.Contains(
             "3 s (query_wait_timeout)", checks.Single(c => c.Name == "QueryWaitTimeout").Evidence, StringComparison.Ordinal);
 
-        // As their files have them: other classes go on with these poolers.
+        // Restores the configured values, because other test classes share these poolers.
         await SetAsync("app", "query_wait_timeout", 120);
         await SetAsync("app", "server_login_retry", 0.1);
         await SetAsync("pg02", "tcp_user_timeout", 0.75 * lab.Config.Leader.Ttl.TotalMilliseconds);
@@ -47,7 +47,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task A_watch_tells_of_every_pause_of_a_failover_and_of_its_end()
+    public async Task A_watch_reports_every_pause_and_resume_of_a_failover()
     {
         await lab.WaitUntilSoundAsync();
         await WaitUntilPausesAreRegisteredAsync();
@@ -140,7 +140,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
         }
     }
 
-    /// <summary>A keeper answers first and writes to etcd afterwards: a new watch could still hear of an earlier test's pause.</summary>
+    /// <summary>A controller responds before it writes to etcd, so a new watch could still see an earlier test's pause.</summary>
     private async Task WaitUntilPausesAreRegisteredAsync()
     {
         foreach (var pooler in await lab.Cluster.GetPoolersAsync(Token))

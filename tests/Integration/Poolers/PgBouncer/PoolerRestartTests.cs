@@ -7,14 +7,14 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.PgBouncer;
 
-/// <summary>Poolers that are restarted by their keepers, an agent's and a proxy's, in a cluster that goes on.</summary>
+/// <summary>Pooler restarts by their controllers, both agents and proxies, in a running cluster.</summary>
 [Collection<PlainCluster>]
 public sealed class PoolerRestartTests(ClusterLab lab)
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task Every_pooler_is_restarted_in_turn_and_the_next_failover_pauses_and_leads_the_new_processes()
+    public async Task Every_pooler_is_restarted_and_the_next_failover_pauses_and_repoints_the_new_processes()
     {
         PgBouncerServer.NeedsTakeover();
         await lab.WaitUntilSoundAsync();
@@ -56,7 +56,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task Pooler_that_is_paused_is_not_restarted_and_says_by_whom()
+    public async Task The_restart_of_a_paused_pooler_is_refused_with_the_holder_of_the_pause()
     {
         await lab.WaitUntilSoundAsync();
         var pooler = await PoolerAsync("app");
@@ -72,7 +72,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task New_process_outlives_the_keeper_that_started_it()
+    public async Task The_new_process_outlives_the_controller_that_started_it()
     {
         PgBouncerServer.NeedsTakeover();
         await lab.WaitUntilSoundAsync();
@@ -93,7 +93,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task New_process_that_cannot_begin_leaves_the_pooler_as_it_was()
+    public async Task A_new_process_that_fails_to_start_leaves_the_pooler_unchanged()
     {
         PgBouncerServer.NeedsTakeover();
         await lab.WaitUntilSoundAsync();
@@ -112,7 +112,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task Command_line_says_what_has_become_of_what()
+    public async Task The_command_line_reports_the_old_and_the_new_process()
     {
         PgBouncerServer.NeedsTakeover();
         await lab.WaitUntilSoundAsync();

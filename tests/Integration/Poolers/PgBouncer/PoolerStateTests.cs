@@ -10,17 +10,14 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.PgBouncer;
 
-/// <summary>
-/// What holds for a real PgBouncer and stands in no list of its databases: a pause by hand, an end that waits, other processes on its port,
-/// TLS, replication.
-/// </summary>
+/// <summary>PgBouncer state that SHOW DATABASES omits: a manual pause, a pending shutdown, a shared port, TLS and replication.</summary>
 [Collection(PgBouncerGroup.Name)]
 public sealed class PoolerStateTests(PostgresInstance postgres)
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Pause_by_hand_is_seen_and_outlives_a_pause_of_ours_and_a_new_keeper()
+    public async Task A_manual_pause_is_detected_and_outlasts_a_leased_pause_and_a_new_controller()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var person = await bouncer.OpenRawAsync();
@@ -37,7 +34,7 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
         Assert.True((await console.LookAsync(Token)).IsPaused);
         Assert.False(waiting.IsCompleted);
 
-        // Who asks for it without a name means whatever there is.
+        // A resume without a lease id lifts any pause.
         await keeper.ResumeAsync(null, Token);
         Assert.Equal(1, await waiting);
     }
@@ -63,7 +60,7 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
     [Theory]
     [InlineData("require", true)]
     [InlineData("verify-full", false)]
-    public async Task Console_is_spoken_to_under_TLS_where_nothing_else_is_taken(string mode, bool speaks)
+    public async Task The_console_connection_uses_TLS_when_PgBouncer_requires_it(string mode, bool speaks)
     {
         using var certificates = new TestCertificates(IPAddress.Loopback);
         string[] files = [certificates.Server.CertFile!, certificates.Server.KeyFile!, certificates.CaFile];
@@ -97,7 +94,7 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task One_that_waits_for_its_last_client_is_not_paused_and_ends_when_that_has_left(bool socket)
+    public async Task A_pooler_that_is_shutting_down_is_not_paused_and_exits_after_its_last_client(bool socket)
     {
         PgBouncerServer.Needs(23, "ends at SIGTERM without waiting for clients");
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
@@ -123,7 +120,7 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Client_that_replicates_is_seen()
+    public async Task A_replication_client_is_detected()
     {
         PgBouncerServer.Needs(23, "takes no replication connections");
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
@@ -137,7 +134,7 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Configuration_that_is_read_in_part_is_told_by_RELOAD()
+    public async Task RELOAD_reports_a_partially_loaded_configuration()
     {
         PgBouncerServer.Needs(25, "answers RELOAD of a broken file as it does a good one");
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
@@ -151,7 +148,7 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Client_of_a_connection_that_leads_nowhere_is_ended_alone()
+    public async Task Only_the_client_of_a_stale_server_connection_is_killed()
     {
         PgBouncerServer.Needs(24, "has no KILL_CLIENT");
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
@@ -172,7 +169,7 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Database_with_the_longest_name_that_there_is_can_be_commanded()
+    public async Task Commands_accept_a_database_name_of_maximum_length()
     {
         var name = "d" + new string('x', 62);
         await using var bouncer = await PgBouncerServer.StartAsync(

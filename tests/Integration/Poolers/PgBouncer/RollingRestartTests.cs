@@ -49,7 +49,7 @@ public sealed class RollingRestartTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task The_only_process_on_its_port_and_one_with_a_broken_file_go_on()
+    public async Task A_rolling_restart_is_refused_for_a_single_process_or_an_invalid_configuration()
     {
         PgBouncerServer.Needs(26, "hands its connections to a new process");
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, more: Shared);

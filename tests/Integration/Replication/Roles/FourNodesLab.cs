@@ -2,7 +2,7 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>Four nodes of which three vote. Rounds are so far apart that what is seen to happen has happened at once.</summary>
+/// <summary>Four nodes, three with the Voter role. Periodic rounds are rare, so every observed change was triggered immediately.</summary>
 public sealed class FourNodesLab : ClusterLab
 {
     /// <summary>Where the hook leaves what it was given, below the playground.</summary>

@@ -2,7 +2,7 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>Four nodes of which three vote, and whoever of them is lost stays a voter until another has its place.</summary>
+/// <summary>Four nodes, three with the Voter role. A lost Voter keeps its role until it is replaced.</summary>
 public sealed class FourProtectedNodesLab : ClusterLab
 {
     protected override int Nodes => 4;

@@ -5,8 +5,7 @@ using PgCluster.Tests.Integration.Failover;
 namespace PgCluster.Tests.Integration.Roles;
 
 /// <summary>
-/// Two nodes to which others come: commits can wait for one of them. Rounds are so far apart that what is seen to happen has happened at
-/// once.
+/// Two nodes, one synchronous, to which others are added. Periodic rounds are rare, so every observed change was triggered immediately.
 /// </summary>
 public sealed class GrowingLab : ClusterLab
 {
@@ -21,7 +20,7 @@ public sealed class GrowingLab : ClusterLab
         ["leader.ttl"] = "2m",
     };
 
-    /// <summary>Whatever a test before has left: so many nodes, at least two, in the order of their coming.</summary>
+    /// <summary>Resets the cluster to this many nodes, at least two. Returns them in the order of their addition.</summary>
     public async Task<List<string>> HaveAsync(int count)
     {
         await this.ResumeAsync();
@@ -44,7 +43,7 @@ public sealed class GrowingLab : ClusterLab
         return members;
     }
 
-    /// <summary>One more node, of the first name that is free, which streams when this returns; its name.</summary>
+    /// <summary>Adds a node with the first free name, waits until it streams, and returns the name.</summary>
     public async Task<string> GrowAsync(List<string> members)
     {
         var name = Enumerable.Range(1, 9).Select(i => $"pg0{i}").First(n => !members.Contains(n));

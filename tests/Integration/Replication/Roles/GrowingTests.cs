@@ -4,8 +4,8 @@ using PgCluster.Tests.Integration.Failover;
 namespace PgCluster.Tests.Integration.Roles;
 
 /// <summary>
-/// Nodes come to a cluster whose leader gives them roles. The second one votes at once here, where the specification has it wait for a
-/// third: commits can wait for it, and it can be elected.
+/// The leader assigns roles to added nodes. The specification has the second node wait for a third. Here it is a Voter immediately, because
+/// it can be synchronous and can be elected.
 /// </summary>
 [Collection<ManyNodesGroup>]
 [Trait("Run", "soak")]
@@ -14,7 +14,7 @@ public sealed class GrowingTests(GrowingLab lab) : IClassFixture<GrowingLab>
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task Nodes_that_come_one_by_one_are_three_voters_three_stand_bys_and_a_spare()
+    public async Task Seven_nodes_added_in_turn_get_three_Voter_three_StandBy_and_one_Spare_role()
     {
         var members = await lab.HaveAsync(2);
         var (primary, second) = (members[0], members[1]);
@@ -45,7 +45,7 @@ public sealed class GrowingTests(GrowingLab lab) : IClassFixture<GrowingLab>
     }
 
     [Fact]
-    public async Task Of_two_the_leader_hands_over_and_the_other_one_leads()
+    public async Task Draining_the_leader_of_two_nodes_promotes_the_other()
     {
         var members = await lab.HaveAsync(2);
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));

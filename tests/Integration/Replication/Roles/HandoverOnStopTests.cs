@@ -4,14 +4,14 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>An agent that is asked to stop lets its node hand over first, and the next one puts it back into service.</summary>
+/// <summary>A stopping agent drains its node first, and the next agent returns the node to service.</summary>
 [Trait("Run", "all")]
 public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<HandoverOnStopLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task The_leader_hands_over_and_comes_back_as_a_voter_of_another_leader()
+    public async Task A_stopping_leader_is_drained_and_returns_as_a_Voter_under_the_new_leader()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         await lab.WaitForRolesAsync("V,V,V");
@@ -52,7 +52,7 @@ public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<H
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task Three_nodes_hand_over_and_stop_one_after_the_other()
+    public async Task Three_nodes_are_drained_and_stopped_in_turn()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         await lab.WaitForRolesAsync("V,V,V");
@@ -64,7 +64,7 @@ public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<H
             Assert.True(agent.Signal(UnixSignal.Terminate));
             await agent.WaitForExitAsync(TimeProvider.System, Token).WaitAsync(TimeSpan.FromMinutes(3), Token);
 
-            // The last one has nobody to hand over to.
+            // The last node has no successor.
             if (node != nodes[^1])
             {
                 Assert.Contains((await lab.Cluster.GetClusterAsync(Token)).SuspendedNodes, n => n.Name == node && n.HandsOver);

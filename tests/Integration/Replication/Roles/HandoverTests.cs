@@ -6,13 +6,13 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>A node gives its role away before it is stopped, under sixteen writers that notice nothing.</summary>
+/// <summary>Drains nodes under sixteen writers without a client error.</summary>
 public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_voter_hands_over_and_is_a_spare_until_it_is_resumed()
+    public async Task A_drained_Voter_is_a_Spare_until_it_is_resumed()
     {
         var (primary, record) = await AtRestAsync();
         var node = record.Roles.First(r => r.Value == MemberRole.Voter && r.Key != primary).Key;
@@ -26,7 +26,7 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
             (after.Of(node), after.Roles.Values.Count(r => r == MemberRole.Voter), await lab.PrimaryAsync()));
         Assert.DoesNotContain((await lab.RecordedAsync())!.InForce, p => p.Standbys.Contains(node));
 
-        // Whoever has handed over has nothing left to give.
+        // A drained node has no role left to transfer.
         await lab.HandOverAsync(node);
         Assert.Equal("handover", (await lab.Cluster.GetHistoryAsync(Token)).First(r => r.Kind != "role" && r.Kind != "synchronous").Kind);
         Assert.NotNull(await lab.Cluster.ResumeNodeAsync(node, "it@here", Token));
@@ -35,7 +35,7 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task What_cannot_be_done_in_time_is_undone()
+    public async Task A_drain_that_times_out_is_rolled_back()
     {
         var (primary, record) = await AtRestAsync();
         var node = record.Roles.First(r => r.Value == MemberRole.Voter && r.Key != primary).Key;
@@ -44,7 +44,7 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
         await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PrepareAsync(request with { Limit = TimeSpan.Zero }, Token));
         var operation = await lab.Cluster.PrepareAsync(request, Token);
 
-        // Nobody has the lock to give while somebody else holds it.
+        // The drain cannot acquire the cluster lock while the test holds it.
         await using var held = await lab.Store.AcquireLockAsync(
             new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("it@here", "another operation"), TimeSpan.FromSeconds(60),
             TimeSpan.FromSeconds(5), Token);
@@ -58,7 +58,7 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
 
     [Fact]
     [Trait("Run", "soak")]
-    public async Task Every_node_of_five_in_turn_hands_over_is_restarted_and_comes_back()
+    public async Task Each_of_five_nodes_is_drained_restarted_and_resumed_without_a_client_error()
     {
         await AtRestAsync();
         await using var meter = await lab.StartWritersAsync(16);
@@ -87,7 +87,7 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
         Assert.Equal((0L, 0L, 0L), (gap.LostCommits, gap.DoubledCommits, gap.ClientErrors));
     }
 
-    /// <summary>Until three vote and two stream, and all is well.</summary>
+    /// <summary>Waits for a healthy cluster with three Voter and two StandBy nodes.</summary>
     private async Task<(string Primary, RoleRecord Roles)> AtRestAsync()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));

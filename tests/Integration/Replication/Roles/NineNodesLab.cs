@@ -2,9 +2,7 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>
-/// Nine nodes, of which as many are members as a test asks for. Rounds are so far apart that what is seen to happen has happened at once.
-/// </summary>
+/// <summary>Up to nine members. Periodic rounds are rare, so every observed change was triggered immediately.</summary>
 public sealed class NineNodesLab : ClusterLab
 {
     private static readonly TimeSpan Budget = TimeSpan.FromMinutes(5);
@@ -19,11 +17,10 @@ public sealed class NineNodesLab : ClusterLab
     };
 
     /// <summary>
-    /// Whatever a test before has left: pg01 leads, there are as many members as roles, in failure domains of their place and of weight 0,
-    /// all of them stream, and they have these roles, which the leader leaves as they are.
+    /// Resets the cluster to leader pg01 and one streaming member of weight 0 for each role. The roles are stable on return.
     /// </summary>
-    /// <param name="roles">The role of each member, by name: V, S or P.</param>
-    /// <param name="domain">The failure domain of the member at a place, from 1.</param>
+    /// <param name="roles">The role of each member, in name order: V, S or P.</param>
+    /// <param name="domain">The failure domain for a member's position, from 1.</param>
     public async Task ArrangeAsync(string roles, Func<int, string> domain)
     {
         await this.ResumeAsync();

@@ -5,9 +5,8 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Roles;
 
 /// <summary>
-/// Who gets the role of a node that leaves or is lost, with six to nine members. A voter is the primary or a synchronous standby, a
-/// non-voting standby streams and no commit waits for it, a spare does neither by its role. Higher weights are preferred here, so that
-/// those of the specification stand with the other sign.
+/// Which of six to nine members gets the role of a drained or lost node. A Voter is the primary or a synchronous standby, and a StandBy is
+/// asynchronous. Higher weights are preferred, so the specification's weights are negated.
 /// </summary>
 [Collection<ManyNodesGroup>]
 [Trait("Run", "soak")]
@@ -16,7 +15,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     private static string Third(int place) => string.Create(CultureInfo.InvariantCulture, $"zone{place % 3}");
 
     [Fact]
-    public async Task Of_six_a_voter_hands_over_to_the_node_of_its_own_failure_domain()
+    public async Task A_drained_Voter_is_replaced_from_its_own_failure_domain()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S", Third);
 
@@ -27,7 +26,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task Of_seven_a_stand_by_hands_over_to_the_spare()
+    public async Task A_drained_StandBy_is_replaced_by_the_Spare()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S,P", Third);
 
@@ -38,7 +37,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task Of_six_the_node_of_its_own_failure_domain_votes_in_place_of_a_voter_that_is_killed()
+    public async Task A_killed_Voter_is_replaced_from_its_own_failure_domain()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S", Third);
         using (lab.Lose("pg03"))
@@ -49,7 +48,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task Of_eight_in_two_failure_domains_each_gets_a_voter()
+    public async Task Each_of_two_failure_domains_gets_a_Voter()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S,P,P", _ => "zone0");
         foreach (var place in Enumerable.Range(1, 8).Reverse())
@@ -58,8 +57,8 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
             await lab.SetAsync(new SetNodeRequest { Name = node, FailureDomain = place > 5 ? "zone1" : "zone0", Weight = place });
         }
 
-        // Every change before was a round of its own, and on a busy machine the last one may still be to come. Commits wait for the voters
-        // of the other failure domain alone, where there are enough of them.
+        // Each change triggers a round, and the last may still be pending on a busy machine. Commits wait only for the Voter nodes of the
+        // other failure domain, if there are enough.
         var seen = "";
         try
         {
@@ -84,7 +83,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task Of_six_the_best_weight_votes_in_place_of_a_voter_that_is_killed()
+    public async Task A_killed_Voter_is_replaced_by_the_node_with_the_highest_weight()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S", _ => "zone0");
         await lab.SetAsync(new SetNodeRequest { Name = "pg04", Weight = -15 });
@@ -98,7 +97,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task Of_seven_the_spare_streams_in_place_of_a_stand_by_that_is_killed()
+    public async Task A_killed_StandBy_is_replaced_by_the_Spare()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S,P", Third);
         using (lab.Lose("pg05"))
@@ -109,7 +108,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task Of_nine_the_spare_of_its_own_failure_domain_streams_in_place_of_a_stand_by_that_is_killed()
+    public async Task A_killed_StandBy_is_replaced_by_the_Spare_of_its_own_failure_domain()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S,P,P,P", Third);
         using (lab.Lose("pg05"))

@@ -2,7 +2,7 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>One node, whose agent hands over when it is asked to stop. There is no standby that a commit could wait for.</summary>
+/// <summary>A single node without a standby, whose agent tries to drain it before stopping.</summary>
 public sealed class OneNodeLab : ClusterLab
 {
     protected override int Nodes => 1;

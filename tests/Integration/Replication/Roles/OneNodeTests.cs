@@ -3,14 +3,13 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>A cluster of one.</summary>
 [Trait("Run", "all")]
 public sealed class OneNodeTests(OneNodeLab lab) : IClassFixture<OneNodeLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task One_node_leads_and_votes()
+    public async Task A_single_node_is_the_leader_and_a_Voter()
     {
         await lab.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(3), null, Token);
         await lab.WaitForRolesAsync("V");
@@ -19,7 +18,7 @@ public sealed class OneNodeTests(OneNodeLab lab) : IClassFixture<OneNodeLab>
     }
 
     [Fact]
-    public async Task It_has_nobody_to_hand_over_to_and_stops_and_comes_back()
+    public async Task A_single_node_stops_without_a_drain_and_starts_again()
     {
         await lab.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(3), null, Token);
         var plan = (await lab.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = "pg01", HandsOver = true }, Token)).Plan;

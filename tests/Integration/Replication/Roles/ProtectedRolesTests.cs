@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Roles;
 
 /// <summary>
-/// Roles in mode protection, where nobody is dropped. The other modes differ from the specification there: see <see cref="RoleLoopTests"/>.
+/// Protection mode drops no Voter. The other modes differ from the specification there: see <see cref="RoleLoopTests"/>.
 /// </summary>
 [Trait("Run", "soak")]
 public sealed class ProtectedRolesTests(FourProtectedNodesLab lab) : IClassFixture<FourProtectedNodesLab>
@@ -13,7 +13,7 @@ public sealed class ProtectedRolesTests(FourProtectedNodesLab lab) : IClassFixtu
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task Of_four_a_stand_by_and_a_voter_are_killed_and_no_role_changes()
+    public async Task Killing_a_StandBy_and_a_Voter_changes_no_role()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         var primary = await lab.PrimaryAsync();

@@ -4,7 +4,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>The program that an operator has run after every round.</summary>
+/// <summary>The hook program that runs after every round.</summary>
 public sealed class RoleHookProgramTests
 {
     private static readonly RolePlan Plan = RolePlanner.Balance(
@@ -12,10 +12,10 @@ public sealed class RoleHookProgramTests
         new RoleRequest { Voters = 2 });
 
     [Fact]
-    public void Without_a_program_there_is_none() => Assert.Null(RoleHookProgram.Of(new RolesConfig(), TimeProvider.System));
+    public void No_hook_exists_without_a_configured_program() => Assert.Null(RoleHookProgram.Of(new RolesConfig(), TimeProvider.System));
 
     [Fact]
-    public async Task It_reads_the_plan_from_standard_input()
+    public async Task The_hook_reads_the_plan_from_standard_input()
     {
         var file = Path.GetTempFileName();
         try
@@ -32,7 +32,7 @@ public sealed class RoleHookProgramTests
     }
 
     [Fact]
-    public async Task A_child_that_it_leaves_behind_is_not_waited_for()
+    public async Task A_child_process_of_the_hook_is_not_waited_for()
     {
         var file = Path.GetTempFileName();
         try
@@ -47,19 +47,19 @@ public sealed class RoleHookProgramTests
     }
 
     [Fact]
-    public async Task One_that_fails_is_quoted() => Assert.Contains(
+    public async Task The_error_of_a_failed_hook_includes_its_output() => Assert.Contains(
         "no such rack",
         (await Assert.ThrowsAsync<PgClusterException>(
             () => Hook("sh", "-c", "echo no such rack >&2; exit 3").RunAsync(Plan, TestContext.Current.CancellationToken))).Message,
         StringComparison.Ordinal);
 
     [Fact]
-    public async Task One_that_is_not_there_is_named() => Assert.Equal(
+    public async Task A_missing_hook_fails_with_MissingProgram() => Assert.Equal(
         Reason.MissingProgram, (await Assert.ThrowsAsync<PgClusterException>(
             () => Hook("/nowhere/hook").RunAsync(Plan, TestContext.Current.CancellationToken))).Reason);
 
     [Fact]
-    public async Task One_that_takes_too_long_is_killed()
+    public async Task A_hook_that_times_out_is_killed()
     {
         var hook = RoleHookProgram.Of(
             new RolesConfig { Hook = ["sleep", "3600"], HookTimeout = TimeSpan.FromMilliseconds(200) }, TimeProvider.System)!;

@@ -8,14 +8,13 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>The roles of a cluster as they are on record.</summary>
 internal static class RoleLabs
 {
-    /// <summary>What stands on record; null when nothing does.</summary>
+    /// <summary>The roles recorded in etcd, or null.</summary>
     public static async Task<RoleRecord?> RolesAsync(this ClusterLab lab) =>
         RoleRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Roles, ClusterLab.Token))?.Value);
 
-    /// <summary>Until the roles are like this; what they are then.</summary>
+    /// <summary>Waits until the roles match, and returns them.</summary>
     public static async Task<RoleRecord> WaitForRolesAsync(this ClusterLab lab, string what, Func<RoleRecord, bool> areThey)
     {
         RoleRecord? record = null;
@@ -42,8 +41,7 @@ internal static class RoleLabs
             r => Shown(r, nodes ?? [.. r.Roles.Keys.Order(StringComparer.Ordinal)]) == roles && r.Roles.Count == roles.Split(',').Length);
 
     /// <summary>
-    /// Puts roles on record, as they are decided for members that are all online, and returns when the leader leaves them as they are and
-    /// commits wait for the voters.
+    /// Records roles for members that are all online. Waits until the leader keeps them and the Voter nodes are synchronous.
     /// </summary>
     public static async Task SettleAsync(this ClusterLab lab, string primary, string roles)
     {
@@ -87,7 +85,7 @@ internal static class RoleLabs
             primary, $"commits wait for {string.Join(" and ", standbys)}",
             l => l.Standbys.Order(StringComparer.Ordinal).SequenceEqual(standbys.Order(StringComparer.Ordinal)));
 
-    /// <summary>A node gives its role away, and is a spare that can be stopped.</summary>
+    /// <summary>Drains a node, which becomes a Spare that can be stopped.</summary>
     public static async Task<OperationReport> HandOverAsync(this ClusterLab lab, string node)
     {
         var request =
@@ -129,7 +127,7 @@ internal static class RoleLabs
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
-    /// <summary>A node is no member any more; its server goes on, and nobody looks at it.</summary>
+    /// <summary>Removes a member. Its server keeps running unmanaged.</summary>
     public static async Task RemoveAsync(this ClusterLab lab, string node)
     {
         var request = new RemoveNodeRequest { Name = node, Actor = "it@here" };
@@ -138,7 +136,7 @@ internal static class RoleLabs
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
-    /// <summary>Changes what the cluster knows of a node while it serves.</summary>
+    /// <summary>Changes the options of a running node.</summary>
     public static async Task SetAsync(this ClusterLab lab, SetNodeRequest request)
     {
         var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token)))
@@ -146,11 +144,11 @@ internal static class RoleLabs
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
-    /// <summary>The entries of the history that the role loop, or somebody who asked it, has left; the latest first.</summary>
+    /// <summary>The history entries of automatic and requested role adjustments, newest first.</summary>
     public static async Task<IReadOnlyList<OperationReport>> RoleHistoryAsync(this ClusterLab lab) =>
         [.. (await lab.Cluster.GetHistoryAsync(ClusterLab.Token)).Where(r => r.Kind == "role")];
 
-    /// <summary>A plan that may run: after a change of the nodes the agents begin anew, and do not answer for a moment.</summary>
+    /// <summary>Retries until the plan can run. After a membership change, the agents briefly do not respond.</summary>
     private static async Task<IOperation> RunnableAsync(Func<Task<IOperation>> make)
     {
         IOperation? change = null;

@@ -8,13 +8,15 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>Four nodes of which three vote: who is lost gives its role away, and a takeover changes no more than it has to.</summary>
+/// <summary>
+/// Four nodes, three with the Voter role. A lost node's role is reassigned, and an automatic failover changes as little as possible.
+/// </summary>
 public sealed class RoleLoopTests(FourNodesLab lab) : IClassFixture<FourNodesLab>
 {
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_voter_that_is_killed_is_replaced_by_the_stand_by_and_comes_back_as_one()
+    public async Task A_killed_Voter_is_replaced_by_the_StandBy_and_returns_as_a_StandBy()
     {
         var (primary, voters, standBy) = await AtRestAsync();
         var lost = voters.First(v => v != primary);
@@ -42,7 +44,7 @@ public sealed class RoleLoopTests(FourNodesLab lab) : IClassFixture<FourNodesLab
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task With_nobody_to_replace_them_lost_voters_are_dropped_loudly_and_vote_again_when_they_are_back()
+    public async Task A_lost_Voter_without_a_replacement_is_recorded_as_degraded_until_the_nodes_return()
     {
         var (primary, voters, standBy) = await AtRestAsync();
         var lost = voters.First(v => v != primary);
@@ -61,7 +63,7 @@ public sealed class RoleLoopTests(FourNodesLab lab) : IClassFixture<FourNodesLab
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_takeover_changes_no_roles_but_that_another_voter_leads()
+    public async Task An_automatic_failover_promotes_a_Voter_and_changes_no_role()
     {
         var (primary, voters, _) = await AtRestAsync();
         var entries = (await lab.RoleHistoryAsync()).Count;
@@ -82,7 +84,7 @@ public sealed class RoleLoopTests(FourNodesLab lab) : IClassFixture<FourNodesLab
     }
 
     [Fact]
-    public async Task The_leader_adjusts_when_it_is_asked_to_and_nobody_else_does()
+    public async Task Only_the_leader_adjusts_roles_on_request()
     {
         var (primary, voters, _) = await AtRestAsync();
         var other = voters.First(v => v != primary);
@@ -96,7 +98,7 @@ public sealed class RoleLoopTests(FourNodesLab lab) : IClassFixture<FourNodesLab
             Reason.InvalidArgument,
             (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.AdjustRolesAsync(asked with { MaxSteps = -1 }, Token))).Reason);
 
-        // Whoever wrote this, and whatever for: the next round is an hour away.
+        // The next periodic round, which would correct this record, is an hour away.
         await lab.Store.PutAsync(
             StoreKeys.Roles,
             (rest with { Roles = rest.Roles.ToDictionary(r => r.Key, _ => MemberRole.Spare, StringComparer.Ordinal) }).ToJson(), null,
@@ -126,7 +128,7 @@ public sealed class RoleLoopTests(FourNodesLab lab) : IClassFixture<FourNodesLab
                 .SequenceEqual(voters));
     }
 
-    /// <summary>Until three vote, one streams, and commits wait for the voters.</summary>
+    /// <summary>Waits for three Voter nodes, one StandBy, and a matching synchronous list.</summary>
     private async Task<(string Primary, IReadOnlyList<string> Voters, string StandBy)> AtRestAsync()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));

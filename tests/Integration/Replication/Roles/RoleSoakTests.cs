@@ -23,7 +23,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact(Explicit = true)]
-    public async Task No_commit_is_lost_while_nodes_go_and_come()
+    public async Task No_commit_is_lost_while_nodes_stop_and_return()
     {
         await AtRestAsync();
         await using var meter = await lab.StartWritersAsync(2);
@@ -36,10 +36,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
     }
 
-    /// <summary>
-    /// So many rounds, each of which loses those whom it is about: L is the leader, V another voter, S a non-voting standby and P the
-    /// spare.
-    /// </summary>
+    /// <summary>Each round loses the given nodes: L is the leader, V another Voter, S a StandBy and P the Spare.</summary>
     private async Task RepeatAsync(int rounds, Func<IReadOnlyList<string>, Task> loseAsync, params string[] whom)
     {
         for (var i = 0; i < rounds; i++)
@@ -55,7 +52,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
             await loseAsync(nodes);
             var lost = clock.Elapsed;
 
-            // Without the leader and one of its two standbys nobody can know that the other one has every commit: it waits for one of them.
+            // Without the leader and one of its two synchronous standbys, the other is not known to have every commit, so it waits.
             if (loseAsync != KillAsync || letters != "LV")
             {
                 await lab.WaitForRolesAsync($"others have the roles of {string.Join(" and ", nodes)}", r => IsAtRest(r, nodes));
@@ -76,7 +73,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
         }
     }
 
-    /// <summary>As a host that is shut down does: the agent first, which hands over, then the server.</summary>
+    /// <summary>Imitates a host shutdown. The agent drains the node and stops, and then the server stops.</summary>
     private async Task StopAsync(IReadOnlyList<string> nodes)
     {
         var agents = nodes.Select(n => lab.Process($"agent-{n}")).ToArray();
@@ -107,7 +104,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
         }
     }
 
-    /// <summary>Until the roles are at rest, commits wait for the voters, and everybody streams.</summary>
+    /// <summary>Waits until the roles are stable, the Voter nodes are synchronous, and every standby streams.</summary>
     private async Task<(string Primary, RoleRecord Roles)> AtRestAsync()
     {
         await lab.WaitUntilSoundAsync(Budget);
@@ -119,7 +116,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
         return (primary, roles);
     }
 
-    /// <summary>Three of those that are there vote, and three stream besides, or all that are left.</summary>
+    /// <summary>True if the available nodes fill three Voter roles and as many of the three StandBy roles as possible.</summary>
     private bool IsAtRest(RoleRecord record, string[] away)
     {
         var there = record.Roles.Where(r => !away.Contains(r.Key)).Select(r => r.Value).ToArray();

@@ -2,9 +2,7 @@ using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>
-/// Seven nodes: three vote, three are non-voting standbys and one is a spare, and agents hand over when they are asked to stop.
-/// </summary>
+/// <summary>Three Voter nodes, three StandBy nodes and one Spare. Agents drain their nodes before stopping.</summary>
 public sealed class SevenNodesLab : ClusterLab
 {
     protected override int Nodes => 7;

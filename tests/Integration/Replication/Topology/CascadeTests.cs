@@ -97,7 +97,7 @@ public sealed class CascadeTests(TopologyLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_base_backup_is_taken_from_the_standby_with_clone_from()
+    public async Task A_base_backup_is_taken_from_the_standby_with_CloneFrom()
     {
         var nodes = await lab.ResetAsync();
         var (primary, source, node) = (nodes[0], nodes[1], nodes[3]);

@@ -6,7 +6,7 @@ using PgCluster.Tests.Integration.Roles;
 
 namespace PgCluster.Tests.Integration.Topology;
 
-/// <summary>What Patroni's users have in front of their servers, against the agents.</summary>
+/// <summary>Load balancer configurations for Patroni, used against the agents.</summary>
 [Collection<TopologyCluster>]
 [Trait("Run", "all")]
 public sealed class LoadBalancerTests(TopologyLab lab)

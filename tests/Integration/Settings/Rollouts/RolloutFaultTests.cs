@@ -25,7 +25,7 @@ public sealed class RolloutFaultTests(SettingsLab lab)
 
     [Theory]
     [MemberData(nameof(Interruptions))]
-    public async Task A_process_is_killed_at_a_step(string victim, int step)
+    public async Task A_rollout_converges_after_a_process_is_killed_at_a_step(string victim, int step)
     {
         await SettleAsync();
         var primary = await lab.PrimaryAsync();

@@ -94,7 +94,7 @@ public sealed class EtcdAuthTests
     }
 
     [Fact]
-    public async Task Nobody_is_AccessDenied_when_etcd_asks_for_a_user()
+    public async Task A_client_without_a_user_gets_AccessDenied_when_etcd_requires_authentication()
     {
         await using var server = await StartAsync();
         await using var store = server.Connect("/app");
@@ -103,7 +103,7 @@ public sealed class EtcdAuthTests
     }
 
     [Fact]
-    public async Task A_user_that_etcd_does_not_ask_for_does_no_harm()
+    public async Task A_configured_user_works_when_etcd_has_authentication_disabled()
     {
         await using var server = await EtcdServer.StartAsync();
         var log = new ListLogger();
@@ -132,7 +132,7 @@ public sealed class EtcdAuthTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_token_that_ran_out_is_replaced()
+    public async Task An_expired_token_is_replaced()
     {
         await using var server = await StartAsync("--auth-token-ttl", "1");
         await using var store = Connect(server, "/app");

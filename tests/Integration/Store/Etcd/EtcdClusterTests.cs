@@ -13,7 +13,7 @@ public sealed class EtcdClusterTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Writes_go_on_after_the_leader_died()
+    public async Task Writes_continue_after_the_leader_died()
     {
         await using var server = await EtcdServer.StartAsync(members: 3);
         await using var store = server.Connect();
@@ -47,7 +47,7 @@ public sealed class EtcdClusterTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Writes_go_on_while_the_leader_is_frozen_and_after_it_thaws()
+    public async Task Writes_continue_while_the_leader_is_frozen_and_after_it_thaws()
     {
         await using var server = await EtcdServer.StartAsync(members: 3);
         await using var store = server.Connect();
@@ -120,7 +120,7 @@ public sealed class EtcdClusterTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task Without_a_quorum_calls_say_NoQuorum_and_a_watch_waits_for_better_times()
+    public async Task Without_a_quorum_calls_fail_with_NoQuorum_and_a_watch_waits()
     {
         await using var server = await EtcdServer.StartAsync(members: 3);
         var log = new ListLogger();
@@ -134,7 +134,7 @@ public sealed class EtcdClusterTests
         Assert.Equal("before", (await events.NextPutAsync()).Value);
         await Task.WhenAll(server.Members[1].KillAsync(), server.Members[2].KillAsync());
 
-        // The one that is left ends the watch's stream, instead of letting it follow a past that may be over.
+        // The remaining member closes the watch's stream, because its data may be stale.
         await Poll.UntilAsync("the watch was ended", () => log.Count("etcd.watch.broken") > 0);
         foreach (var call in new Func<Task>[]
                  {

@@ -7,8 +7,8 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Etcd;
 
 /// <summary>
-/// Writes of which a try goes wrong between us and etcd: it arrives late, or its answer is lost. The first way to etcd is a cutter, which
-/// is set while the write decides: after its reading, before its writing. The second way is direct.
+/// Writes whose first attempt arrives late or loses its response. The first endpoint is a cutter, which is armed between the write's read
+/// and its commit. The second endpoint is direct.
 /// </summary>
 public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<EtcdServerFixture>, IAsyncDisposable
 {
@@ -30,14 +30,14 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_try_that_arrives_late_overwrites_nothing()
+    public async Task An_attempt_that_arrives_late_overwrites_nothing()
     {
         var write = await WriteAsync([new StoreOperation.Put("/k", "early")], [], _cutter.HoldRequests);
         Assert.True(write.Written);
         var late = await Store.PutAsync("/k", "late", null, Token);
         var answered = _cutter.ResponseBytes;
 
-        // The request of the first try, but not the news that it was given up.
+        // Delivers the first attempt's request, but not its cancellation.
         await _cutter.SendHeldAsync(within: TimeSpan.FromSeconds(2.5));
         await Poll.UntilAsync("etcd has answered the late try", () => _cutter.ResponseBytes > answered);
         Assert.Equal(new StoreEntry("/k", "late", write.Revision, late, 2), await Store.GetAsync("/k", Token));
@@ -46,7 +46,8 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
     [Theory]
     [InlineData("seen", false, "theirs")]
     [InlineData("theirs", true, "ours")]
-    public async Task What_a_round_has_read_decides_no_write_once_somebody_else_has_written(string expected, bool isWritten, string stands)
+    public async Task A_stale_snapshot_does_not_decide_a_write_after_another_client_has_written(
+        string expected, bool isWritten, string stands)
     {
         await Store.PutAsync("/k", "seen", null, Token);
         await Store.GetSnapshotAsync(["/k"], "/none/", "/lock", Token);
@@ -60,7 +61,7 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_write_of_keys_that_a_round_has_read_needs_no_read_of_its_own()
+    public async Task A_write_of_keys_from_a_snapshot_needs_no_further_read()
     {
         await Store.GetSnapshotAsync(["/k"], "/none/", "/lock", Token);
         await Store.CommitAsync([new StoreCondition.Absent("/k")], [new StoreOperation.Put("/k", "first")], Token);
@@ -84,7 +85,7 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_deletion_whose_answer_was_lost_was_done()
+    public async Task A_deletion_whose_response_was_lost_succeeds()
     {
         await Store.PutAsync("/k", "v", null, Token);
         var write = await WriteAsync([new StoreOperation.Delete("/k")], [], _cutter.LoseResponses);
@@ -112,7 +113,7 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_conditional_write_that_anybody_may_have_done_is_an_error()
+    public async Task A_conditional_write_with_an_unknown_outcome_is_an_error()
     {
         await Store.PutAsync("/state", "idle", null, Token);
         var error = await Assert.ThrowsAsync<PgClusterException>(() => WriteAsync(

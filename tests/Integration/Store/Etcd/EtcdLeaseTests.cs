@@ -11,7 +11,7 @@ public sealed class EtcdLeaseTests(EtcdServerFixture fixture) : IClassFixture<Et
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_lease_is_kept_alive_beyond_its_time()
+    public async Task A_lease_is_kept_alive_beyond_its_TTL()
     {
         await using var store = Server.Connect();
         await using var lease = await store.GrantLeaseAsync(TimeSpan.FromSeconds(4), Token);
@@ -21,7 +21,7 @@ public sealed class EtcdLeaseTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task Disposing_revokes_and_takes_the_keys_along()
+    public async Task Disposing_a_lease_revokes_it_and_deletes_its_keys()
     {
         await using var store = Server.Connect();
         var lease = await store.GrantLeaseAsync(TimeSpan.FromSeconds(60), Token);
@@ -33,7 +33,7 @@ public sealed class EtcdLeaseTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task Disposing_the_store_revokes_what_is_still_held()
+    public async Task Disposing_the_client_revokes_its_leases()
     {
         var store = Server.Connect();
         var lease = await store.GrantLeaseAsync(TimeSpan.FromSeconds(60), Token);
@@ -45,7 +45,7 @@ public sealed class EtcdLeaseTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task A_lease_revoked_by_somebody_else_is_lost_with_the_next_renewal()
+    public async Task An_externally_revoked_lease_is_lost_at_the_next_renewal()
     {
         await using var store = Server.Connect();
         await using var lease = await store.GrantLeaseAsync(TimeSpan.FromSeconds(15), Token);

@@ -15,7 +15,7 @@ public sealed class EtcdLockTests(EtcdServerFixture fixture) : IClassFixture<Etc
     private EtcdServer Server => fixture.Server;
 
     [Fact]
-    public async Task A_free_lock_is_taken_and_others_see_by_whom()
+    public async Task A_free_lock_is_acquired_and_its_holder_is_visible()
     {
         await using var store = Server.Connect();
         Assert.Null(await store.GetLockAsync("/lock/", Token));
@@ -33,7 +33,7 @@ public sealed class EtcdLockTests(EtcdServerFixture fixture) : IClassFixture<Etc
     }
 
     [Fact]
-    public async Task A_held_lock_is_LockHeld_naming_who_and_why_and_leaves_no_place_behind()
+    public async Task A_held_lock_fails_with_LockHeld_naming_the_holder_and_leaves_no_waiter_key()
     {
         await using var store = Server.Connect();
         await using var held = await store.AcquireLockAsync("/lock/", Alice, Ttl, TimeSpan.Zero, Token);
@@ -46,7 +46,7 @@ public sealed class EtcdLockTests(EtcdServerFixture fixture) : IClassFixture<Etc
     }
 
     [Fact]
-    public async Task A_caller_that_cancels_leaves_no_place_behind()
+    public async Task A_caller_that_cancels_leaves_no_waiter_key()
     {
         await using var store = Server.Connect();
         await using var held = await store.AcquireLockAsync("/lock/", Alice, Ttl, TimeSpan.Zero, Token);
@@ -129,7 +129,7 @@ public sealed class EtcdLockTests(EtcdServerFixture fixture) : IClassFixture<Etc
     }
 
     [Fact]
-    public async Task A_waiter_whose_place_is_deleted_does_not_get_in()
+    public async Task A_waiter_whose_key_is_deleted_does_not_acquire_the_lock()
     {
         await using var store = Server.Connect();
         await using var held = await store.AcquireLockAsync("/lock/", Alice, Ttl, TimeSpan.Zero, Token);
@@ -146,7 +146,7 @@ public sealed class EtcdLockTests(EtcdServerFixture fixture) : IClassFixture<Etc
     }
 
     [Fact]
-    public async Task A_lock_held_by_etcdctl_keeps_us_out_until_it_is_given_back()
+    public async Task A_lock_held_by_etcdctl_blocks_the_client_until_it_is_released()
     {
         await using var store = Server.Connect();
         var prefix = store.Client.Options.Namespace + "/lock";
@@ -166,7 +166,7 @@ public sealed class EtcdLockTests(EtcdServerFixture fixture) : IClassFixture<Etc
     }
 
     [Fact]
-    public async Task A_lock_held_by_us_keeps_etcdctl_out_until_it_is_given_back()
+    public async Task A_lock_held_by_the_client_blocks_etcdctl_until_it_is_released()
     {
         await using var store = Server.Connect();
         var prefix = store.Client.Options.Namespace + "/lock";

@@ -6,7 +6,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Etcd;
 
-/// <summary>What happens to etcd here would disturb other tests: each has a server of its own.</summary>
+/// <summary>Each test has its own etcd, because its faults would disturb other tests.</summary>
 public sealed class EtcdRestartTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -39,7 +39,7 @@ public sealed class EtcdRestartTests
     }
 
     [Fact]
-    public async Task A_quiet_watch_moves_on_by_progress_so_that_a_compaction_behind_it_is_no_gap()
+    public async Task Progress_notifications_advance_an_idle_watch_so_that_a_compaction_causes_no_gap()
     {
         await using var server = await EtcdServer.StartAsync(
             new EtcdServerOptions { Arguments = ["--experimental-watch-progress-notify-interval", "200ms"] });
@@ -74,7 +74,7 @@ public sealed class EtcdRestartTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_lease_survives_a_restart_shorter_than_its_time()
+    public async Task A_lease_survives_a_restart_shorter_than_its_TTL()
     {
         await using var server = await EtcdServer.StartAsync();
         await using var store = server.Connect();
@@ -90,7 +90,7 @@ public sealed class EtcdRestartTests
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_lease_is_lost_when_etcd_freezes_for_longer_than_its_time()
+    public async Task A_lease_is_lost_when_etcd_freezes_for_longer_than_its_TTL()
     {
         await using var server = await EtcdServer.StartAsync();
         await using var store = server.Connect();

@@ -70,7 +70,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task A_snapshot_has_what_was_asked_for_and_never_half_a_transaction()
+    public async Task A_snapshot_has_the_requested_keys_and_never_a_partial_transaction()
     {
         await using var store = Server.Connect();
         await using var held = await store.AcquireLockAsync(
@@ -141,7 +141,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
             await store.CommitAsync([], [.. some.Select(key => new StoreOperation.Put(key, ""))], Token);
         }
 
-        // What is beyond is taken away a few at a time.
+        // Excess entries are deleted in small batches.
         var report = new OperationReport
         {
             Id = "9999",
@@ -289,7 +289,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task A_store_that_is_full_says_so_and_goes_on_reading_and_renewing()
+    public async Task A_full_etcd_fails_writes_with_StoreFull_and_still_serves_reads_and_renewals()
     {
         await using var server = await EtcdServer.StartAsync(new EtcdServerOptions { Arguments = ["--quota-backend-bytes", "2000000"] });
         await using var store = server.Connect();
@@ -297,7 +297,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
         await store.PutAsync("/k", "v", lease, Token);
         var error = await Assert.ThrowsAsync<PgClusterException>(async () =>
         {
-            // It counts what it has committed, a tenth of a second after it has answered.
+            // etcd counts a write toward its quota a tenth of a second after responding.
             for (var i = 0; i < 200; i++)
             {
                 await store.PutAsync($"/{i}", new string('x', 400_000), null, Token);
@@ -314,7 +314,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task Nobody_at_the_endpoint_is_StoreUnavailable_and_names_it()
+    public async Task An_unreachable_endpoint_fails_with_StoreUnavailable_and_is_named()
     {
         await using var store = new EtcdStore(
             new EtcdOptions { Endpoints = [new Uri("http://127.0.0.1:1")], Timeout = TimeSpan.FromSeconds(0.5) },

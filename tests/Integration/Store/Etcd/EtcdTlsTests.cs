@@ -10,7 +10,7 @@ public sealed class EtcdTlsTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Speaks_TLS_with_a_client_certificate()
+    public async Task The_client_connects_over_TLS_with_a_certificate()
     {
         var address = EtcdServer.NewAddress();
         using var certificates = new TestCertificates(address);

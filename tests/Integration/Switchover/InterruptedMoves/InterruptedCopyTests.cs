@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Switchover;
 namespace PgCluster.Tests.Integration.InterruptedMoves;
 
 /// <summary>
-/// A copy of hours is cut short, and the application writes on. No comparison of the run's own covers for the engine here.
+/// A copy is interrupted while the application keeps writing. The run's own verification does not mask engine errors here.
 /// </summary>
 [Collection<PublishingGroup>]
 [Trait("Run", "all")]
@@ -43,7 +43,7 @@ public sealed class InterruptedCopyTests(PublishingServers servers)
     }
 
     [Fact]
-    public async Task Rows_are_copied_anew_when_somebody_has_dropped_the_slot()
+    public async Task Rows_are_copied_again_if_the_slot_was_dropped()
     {
         await using var move = await InterruptedAsync(Orders, step: "catchup");
         await move.OnTargetAsync($"ALTER SUBSCRIPTION {await move.OfTargetAsync("SELECT subname FROM pg_subscription")} DISABLE");

@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Switchover;
 
 namespace PgCluster.Tests.Integration.InterruptedMoves;
 
-/// <summary>A server that crashes in the middle and comes up again: one database is in charge, and the next run succeeds.</summary>
+/// <summary>After a server crashes and restarts during a move, one database is active and the next run succeeds.</summary>
 public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixture<PublishingServers>
 {
     private const string Schema =
@@ -17,17 +17,17 @@ public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixt
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    /// <summary>Both servers at every step of both engines: two minutes, for who changes a step.</summary>
+    /// <summary>Crashes both servers at every step of both engines. It takes two minutes. Run it after changing a step.</summary>
     [Fact(Explicit = true)]
     [Trait("Run", "soak")]
-    public async Task A_server_that_crashes_at_any_step_leaves_one_database_in_charge()
+    public async Task A_server_crash_at_any_step_leaves_one_database_active()
     {
         foreach (var (engine, step) in SwitchoverKilledTests.Steps.Select(s => s.Data))
         {
             foreach (var source in new[] { true, false })
             {
                 TestContext.Current.TestOutputHelper!.WriteLine($"{engine} {step} {(source ? "source" : "target")}");
-                await A_server_that_crashes_at_a_step_leaves_one_database_in_charge_and_the_next_run_succeeds(engine, step, source);
+                await A_server_crash_at_a_step_leaves_one_database_active_and_the_next_run_succeeds(engine, step, source);
             }
         }
     }
@@ -44,7 +44,7 @@ public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixt
     [InlineData(SwitchoverEngine.Changelog, "copy", false, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog, "drain", true, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog, "drain", false, Traits = ["Run", "all"])]
-    public async Task A_server_that_crashes_at_a_step_leaves_one_database_in_charge_and_the_next_run_succeeds(
+    public async Task A_server_crash_at_a_step_leaves_one_database_active_and_the_next_run_succeeds(
         SwitchoverEngine engine, string step, bool source)
     {
         await using var move = await Move.CreateAsync(servers, engine, Schema, Rows);

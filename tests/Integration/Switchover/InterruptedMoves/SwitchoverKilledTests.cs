@@ -7,7 +7,7 @@ using PgCluster.Tests.Integration.Switchover;
 
 namespace PgCluster.Tests.Integration.InterruptedMoves;
 
-/// <summary>Whoever dies in the middle: one database is in charge and takes writes, and the next run succeeds.</summary>
+/// <summary>After a kill during a move, one database is active and accepts writes, and the next run succeeds.</summary>
 public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFixture<PublishingServers>
 {
     private const string Schema = """
@@ -29,10 +29,10 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
         "open", "flip", "done", "seal", "back",
     ];
 
-    // Those in which the other engine has something of its own to lose.
+    // The steps in which the changelog engine has its own state to lose.
     private static readonly string[] _changelogSteps = ["track", "copy", "catchup", "verify", "drain", "turn", "flip", "back"];
 
-    // Before, at and after the change of the database in charge.
+    // Before, at and after the cutover.
     private static readonly (SwitchoverEngine Engine, string Step)[] _quick = [(SwitchoverEngine.Changelog, "copy")];
 
     public static TheoryData<SwitchoverEngine, string> Steps
@@ -54,7 +54,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
 
     [Theory]
     [MemberData(nameof(Steps))]
-    public async Task A_client_killed_at_a_step_leaves_one_database_in_charge_and_the_next_run_succeeds(
+    public async Task A_client_killed_at_a_step_leaves_one_database_active_and_the_next_run_succeeds(
         SwitchoverEngine engine, string step)
     {
         await using var move = await Move.CreateAsync(servers, engine, Schema, Rows);
@@ -101,7 +101,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
         await using var move = await Move.CreateAsync(servers, engine, Schema, Rows);
         await move.SucceedAsync();
 
-        // The flip reads this catalog. The lock holds it back until the client is dead.
+        // The cutover reads this catalog, so the lock delays it until the client is dead.
         await using (var holder = await SwitchoverServers.ConnectAsync(move.Options.TargetUri, "holder"))
         {
             await KillAtAsync(move, step, rollback: true, atFence: () => Sql.ExecuteAsync(holder, "BEGIN; LOCK pg_policy", Token));
@@ -116,7 +116,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
 
     private static async Task KillAtAsync(Move move, string step, bool rollback = false, Func<Task>? atFence = null)
     {
-        // What it cannot clear away any more goes with this.
+        // Collects the temporary files that the killed client cannot remove.
         var temporary = Directory.CreateTempSubdirectory("pgcluster-it-");
         try
         {
