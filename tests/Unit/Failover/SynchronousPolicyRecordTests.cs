@@ -2,6 +2,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Replication;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Failover;

@@ -1,5 +1,6 @@
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Health;
 

@@ -1,6 +1,7 @@
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Leadership;
 

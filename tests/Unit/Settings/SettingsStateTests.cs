@@ -1,5 +1,6 @@
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Settings;
 

@@ -2,6 +2,10 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using PgCluster.Agent.Hosting;
+using PgCluster.Engine;
+using PgCluster.Engine.Managers.Pacemaker;
+using PgCluster.Switchover;
 using PgCluster.Tests.Unit.Architecture;
 
 namespace PgCluster.Tests.Unit.Store;

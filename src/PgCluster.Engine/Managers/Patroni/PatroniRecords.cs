@@ -30,10 +30,7 @@ internal sealed record PatroniMember(string Name, string Role, string State, Hos
 
     public bool IsSynchronous => Role is "sync_standby" or "quorum_standby";
 
-    /// <summary>The name of the replication slot that Patroni keeps for the member.</summary>
-    public string Slot => string.Concat(Name.ToLowerInvariant().SelectMany(c => char.IsAsciiLetterOrDigit(c) ? $"{c}"
-        : c is '_' or '-' or '.' ? "_"
-        : string.Create(CultureInfo.InvariantCulture, $"u{(int)c:0000}")).Take(63));
+    public string Slot => PatroniReport.SlotOf(Name);
 
     /// <summary>The member with its addresses and tags; null without both addresses.</summary>
     public MemberRecord? Record => Server is null || Api is null

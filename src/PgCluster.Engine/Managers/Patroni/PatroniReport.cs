@@ -24,9 +24,12 @@ internal sealed record PatroniReport(PatroniNode? Node, string? Error, string? S
     public IReadOnlyCollection<string> Slots =>
         [.. (Cluster?.Members ?? []).Select(m => SlotOf(m.Name)), .. Settings?.PhysicalSlots ?? []];
 
-    /// <summary>The name of a member's slot.</summary>
-    public static string SlotOf(string member) =>
-        string.Concat(member.Select(c => char.IsAsciiLetterOrDigit(c) ? char.ToLowerInvariant(c) : '_'));
+    /// <summary>The name that Patroni gives the replication slot of a member.</summary>
+    public static string SlotOf(string member) => string.Concat(member.ToLowerInvariant().SelectMany(c => c switch
+    {
+        '_' or '-' or '.' => "_",
+        _ => char.IsAsciiLetterOrDigit(c) ? $"{c}" : FormattableString.Invariant($"u{(int)c:0000}"),
+    }).Take(63));
 
     public (bool Exists, string Evidence)? FindSuccessor() => null;
 

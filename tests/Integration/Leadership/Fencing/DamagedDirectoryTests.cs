@@ -52,6 +52,7 @@ public sealed class DamagedDirectoryTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_base_backup_does_not_keep_the_access_rules_of_another_cluster()
     {
         await using var lab = await PrivateLab.StartAsync(2);

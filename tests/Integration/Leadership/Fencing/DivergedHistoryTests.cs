@@ -48,6 +48,7 @@ public sealed class DivergedHistoryTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_standby_that_has_replayed_more_than_the_new_primary_is_rewound_automatically()
     {
         await using var lab = await PrivateLab.StartAsync();

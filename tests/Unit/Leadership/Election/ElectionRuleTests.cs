@@ -290,6 +290,26 @@ public sealed class ElectionRuleTests
         Assert.Equal("pg02", ElectionRule.Decide(situation with { IsOverdue = true }).Winner);
     }
 
+    [Fact]
+    public void A_standby_of_an_older_timeline_is_not_eligible()
+    {
+        var situation = Situation("pg02@2/900 pg03@1/900", "") with { LastLeader = Lost with { Timeline = 2 } };
+
+        Assert.Equal(["pg02"], Ranked(situation));
+    }
+
+    /// <summary>Without synchronous standbys, only the last leader is known to have every commit.</summary>
+    [Theory]
+    [InlineData(60, 0)]
+    [InlineData(0, 1)]
+    public void No_preference_replaces_a_winner_with_proof_by_one_without(int replaySeconds, int faults)
+    {
+        var situation = Change(Situation("pg01@1/1000 pg02@1/900", ""), "pg02", node => node with { ServingFaults = 0 });
+        situation = Change(situation, "pg01", node => node with { ReplaySeconds = replaySeconds, ServingFaults = faults });
+
+        Assert.Equal(("pg01", true), (ElectionRule.Decide(situation).Winner, ElectionRule.Decide(situation).Vouched));
+    }
+
     private static string[] Ranked(ElectionSituation situation) =>
         [.. ElectionRule.Decide(situation).Candidates.Where(c => c.Eligible).Select(c => c.Node)];
 

@@ -1,5 +1,6 @@
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Replication;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Roles;

@@ -1,4 +1,5 @@
 using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Roles;
 

@@ -2,6 +2,7 @@ using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Replication;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Synchronous;
 
