@@ -1,10 +1,6 @@
 using System.Diagnostics;
-using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Leadership;
 
 namespace PgCluster.Bench.Faults;

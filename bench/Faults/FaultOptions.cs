@@ -1,6 +1,5 @@
 using PgCluster.Bench.Hosts;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Bench.Faults;
 

@@ -1,5 +1,4 @@
 using Npgsql;
-using PgCluster.Adapters.Process;
 
 namespace PgCluster.Bench.Faults;
 

@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Bench.Faults;

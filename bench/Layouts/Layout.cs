@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Client;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,6 +1,5 @@
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Bench.Networks;
 

@@ -5,7 +5,6 @@ using Etcdserverpb;
 using Google.Protobuf;
 using PgCluster;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Adapters.Toml;
 using PgCluster.Bench;
 using PgCluster.Bench.Observation;
 using PgCluster.Client;

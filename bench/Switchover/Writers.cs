@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Npgsql;
-using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Bench.Switchover;
 

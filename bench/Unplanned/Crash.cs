@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Bench.Hosts;
 
 namespace PgCluster.Bench.Unplanned;

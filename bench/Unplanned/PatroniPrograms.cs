@@ -1,5 +1,3 @@
-using PgCluster.Adapters.Process;
-
 namespace PgCluster.Bench.Unplanned;
 
 /// <summary>Whether Patroni and the proxy of its clients are installed.</summary>

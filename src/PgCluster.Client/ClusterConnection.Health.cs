@@ -2,7 +2,6 @@ using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Engine;
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;

@@ -1,10 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters;
-using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.Membership;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;

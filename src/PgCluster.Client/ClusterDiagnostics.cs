@@ -1,7 +1,6 @@
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.PgBouncer;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;

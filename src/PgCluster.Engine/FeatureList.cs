@@ -3,7 +3,6 @@ using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Features.Switchover;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine;
 

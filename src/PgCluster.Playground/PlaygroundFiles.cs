@@ -3,7 +3,6 @@ using System.Text;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Poolers;
-using PgCluster.Engine.Replication;
 
 namespace PgCluster.Playground;
 

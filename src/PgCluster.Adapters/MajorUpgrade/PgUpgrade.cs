@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Features.Maintenance;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Replication;
 using static System.FormattableString;

@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Features.Daemons;
-using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Agent.Daemons;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Features.Daemons;
-using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Agent.Daemons;
 

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Agent.Grpc;
 

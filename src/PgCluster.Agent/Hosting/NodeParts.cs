@@ -4,7 +4,6 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Commands;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Node;
 

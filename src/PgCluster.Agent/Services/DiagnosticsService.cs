@@ -6,7 +6,6 @@ using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
 using PgCluster.Protos.V1;
 

@@ -2,7 +2,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Grpc.Core;
 using PgCluster.Engine;
-using PgCluster.Engine.Access;
 using PgCluster.Engine.Features.Settings;
 using PgCluster.Protos.V1;
 

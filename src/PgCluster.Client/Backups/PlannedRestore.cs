@@ -1,6 +1,5 @@
 using System.Globalization;
 using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;
 

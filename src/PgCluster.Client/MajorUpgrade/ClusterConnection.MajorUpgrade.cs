@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;
 

@@ -1,6 +1,5 @@
 using System.Text;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;
 

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.Switchover;
-using PgCluster.Engine.Operations;
 using PgCluster.Switchover;
 
 namespace PgCluster.Client;

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>One observer's votes on all nodes. They share one key, so that they are updated atomically.</summary>

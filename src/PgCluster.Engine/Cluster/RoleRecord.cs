@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>Value of <c>/roles</c>: which role each member has, as the leader decided last.</summary>

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Replication;
-
 namespace PgCluster.Engine.Leadership;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Operations;
-
 namespace PgCluster.Engine.Node;
 
 /// <summary>A feature's work that continues when a change of the members replaces the <see cref="NodeSupervisor"/>.</summary>

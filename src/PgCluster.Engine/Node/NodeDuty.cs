@@ -1,5 +1,3 @@
-using PgCluster.Engine.Operations;
-
 namespace PgCluster.Engine.Node;
 
 /// <summary>

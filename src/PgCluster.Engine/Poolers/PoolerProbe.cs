@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Engine.Poolers;
 

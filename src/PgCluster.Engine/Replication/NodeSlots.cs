@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Replication;

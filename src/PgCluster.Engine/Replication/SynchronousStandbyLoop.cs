@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Replication;

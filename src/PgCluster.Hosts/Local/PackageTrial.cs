@@ -1,5 +1,3 @@
-using PgCluster.Engine.Features.Backups;
-
 namespace PgCluster.Hosts;
 
 /// <summary>Tries the installation of a major version with fresh package lists. The host's own lists stay as they are.</summary>

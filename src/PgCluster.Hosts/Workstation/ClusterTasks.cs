@@ -1,6 +1,4 @@
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Hosts;

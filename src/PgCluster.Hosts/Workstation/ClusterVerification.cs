@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Hosts;
 

@@ -2,7 +2,6 @@ using System.Runtime.Versioning;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;

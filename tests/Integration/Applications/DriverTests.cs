@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using Npgsql;
-using PgCluster.Adapters.Process;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -4,8 +4,6 @@ using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Store;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Backups;

@@ -1,5 +1,3 @@
-using PgCluster.Adapters.Process;
-
 namespace PgCluster.Tests.Integration.Backups;
 
 /// <summary>The encrypted files of a lab's repository, whether it is a directory or on S3.</summary>

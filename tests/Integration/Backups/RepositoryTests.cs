@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Events;
 using PgCluster.Engine.Features.Notifications;

@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using static PgCluster.Tests.Integration.Backups.BackupLab;

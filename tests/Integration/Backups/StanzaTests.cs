@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Tests.Integration.Fixtures;
 

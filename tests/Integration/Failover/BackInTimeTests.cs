@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;

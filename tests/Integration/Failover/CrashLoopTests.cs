@@ -1,5 +1,3 @@
-using PgCluster.Adapters.Process;
-
 namespace PgCluster.Tests.Integration.Failover;
 
 /// <summary>failover.primary_crash = restart: a server that does not live long has not come back.</summary>

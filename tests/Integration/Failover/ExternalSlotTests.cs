@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

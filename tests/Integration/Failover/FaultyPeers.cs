@@ -5,7 +5,6 @@ using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Node;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Replication;
 

@@ -1,7 +1,5 @@
 using System.Globalization;
 using Npgsql;
-using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Replication;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;
 

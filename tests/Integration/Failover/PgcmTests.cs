@@ -4,7 +4,6 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Store;
 using PgCluster.Protos.Pgcm;

@@ -2,7 +2,6 @@ using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,5 +1,4 @@
 using Npgsql;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Managers.Native;

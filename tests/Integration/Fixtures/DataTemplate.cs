@@ -1,6 +1,3 @@
-using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
-
 namespace PgCluster.Tests.Integration.Fixtures;
 
 /// <summary>

@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
-using PgCluster.Adapters.Grpc;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 

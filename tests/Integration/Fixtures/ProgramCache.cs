@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using PgCluster.Adapters.Process;
 using PgCluster.Playground;
 
 namespace PgCluster.Tests.Integration.Fixtures;

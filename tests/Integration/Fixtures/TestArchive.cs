@@ -1,5 +1,3 @@
-using PgCluster.Adapters.Process;
-
 namespace PgCluster.Tests.Integration.Fixtures;
 
 /// <summary>

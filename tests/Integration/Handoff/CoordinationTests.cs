@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using PgCluster.Adapters.Process;
 using PgCluster.Handoff;
 
 namespace PgCluster.Tests.Integration.Handoff;

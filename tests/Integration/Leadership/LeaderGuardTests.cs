@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Npgsql;
 using PgCluster.Adapters.Guard;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Text;
-using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,10 +1,7 @@
 using PgCluster.Adapters.MajorUpgrade;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Leadership;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

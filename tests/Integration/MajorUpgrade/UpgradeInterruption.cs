@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Npgsql;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;

@@ -3,7 +3,6 @@ using Npgsql;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Features.Membership;
 using PgCluster.Engine.Managers.Native;
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,5 +1,4 @@
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;

@@ -1,6 +1,5 @@
 using Etcdserverpb;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Notifications;

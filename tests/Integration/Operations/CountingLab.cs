@@ -1,5 +1,4 @@
 using PgCluster.Adapters.MajorUpgrade;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Backups;

@@ -1,6 +1,5 @@
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Patroni;

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.Versioning;
 using Npgsql;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Playground;
 

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

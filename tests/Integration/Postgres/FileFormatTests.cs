@@ -1,5 +1,4 @@
 using System.Text.Json;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Settings;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Cluster;

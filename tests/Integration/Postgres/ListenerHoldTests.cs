@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Integration.Fixtures;
 

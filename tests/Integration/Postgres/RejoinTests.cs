@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net.Sockets;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Replication;

@@ -2,7 +2,6 @@ using System.Net;
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;

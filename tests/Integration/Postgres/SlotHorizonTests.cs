@@ -1,6 +1,5 @@
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Replication;
 using PgCluster.Tests.Integration.Fixtures;
 

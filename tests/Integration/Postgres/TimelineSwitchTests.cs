@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Integration.Fixtures;
 

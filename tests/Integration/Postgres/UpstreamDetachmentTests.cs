@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -1,7 +1,5 @@
 using PgCluster.Adapters.Archive;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Replication;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,6 +1,5 @@
 using Npgsql;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Settings;

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 using static PgCluster.Tests.Integration.Settings.SettingsLab;

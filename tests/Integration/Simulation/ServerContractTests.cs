@@ -1,6 +1,5 @@
 using Npgsql;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Ports;
 using PgCluster.Tests.Integration.Postgres;

@@ -1,7 +1,5 @@
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,7 +1,5 @@
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Delegation;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Node;

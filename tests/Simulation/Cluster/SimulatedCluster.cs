@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Replication;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Oracles;

@@ -3,7 +3,6 @@ using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Node;
 
 namespace PgCluster.Tests.Simulation.Cluster;
 

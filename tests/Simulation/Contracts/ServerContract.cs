@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Node;
 using PgCluster.Engine.Replication;
 

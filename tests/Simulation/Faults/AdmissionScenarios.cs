@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.Maintenance;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Oracles;
 

@@ -1,6 +1,4 @@
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Delegation;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Simulation.Cluster;
 
 namespace PgCluster.Tests.Simulation.Faults;

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;

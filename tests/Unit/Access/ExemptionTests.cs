@@ -1,6 +1,5 @@
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.Access;
 

@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Architecture;

@@ -44,7 +44,8 @@ public sealed partial class EngineModuleTests
             .Single(s => s.StartsWith("Engine's modules", StringComparison.Ordinal));
 
         Assert.Equal(
-            [.. Core.SelectMany(row => row), "Features", "Managers"], section.Split("\n| ").Skip(2).Select(row => row.Split(" | ")[0]));
+            [.. Core.SelectMany(row => row), "Features", "Managers"],
+            section.Split("\n| ").Skip(2).Select(row => row.Split(" | ")[0]).TakeWhile(name => char.IsUpper(name[0])));
         Assert.All(Sources.Keys.Select(ModuleOf), module => Assert.Contains(module.Split('.')[^1], section, StringComparison.Ordinal));
     }
 
@@ -56,7 +57,7 @@ public sealed partial class EngineModuleTests
     [InlineData("Configuration/A.cs", "ClusterState state;", "uses ClusterState of Cluster")]
     [InlineData("Node/Rules/A.cs", "IPostgresServer server;", "is a rule, but uses IPostgresServer")]
     [InlineData("Node/A.cs", "using PgCluster.Engine.Features.Archive;", "uses Features.Archive")]
-    [InlineData("Node/A.cs", "var state = report.Backup;", "names the feature in '.Backup'")]
+    [InlineData("Node/A.cs", "var state = report.Backup;", "names the feature in 'report.Backup'")]
     [InlineData("Node/A.cs", "// Waits for a major upgrade.", "names the feature in 'major upgrade'")]
     [InlineData("Features/Settings/A.cs", "using PgCluster.Engine.Features.Maintenance;", null)]
     [InlineData("Features/Settings/A.cs", "using PgCluster.Engine.Features.Backups;", "uses Features.Backups")]

@@ -28,7 +28,7 @@ public sealed class TestAreasTests
     [Theory]
     [InlineData("src/PgCluster.Engine/Features/Backups/Rules/RestoreRule.cs", "Backups", "Recoveries", "Restores", "UpgradedBackups")]
     [InlineData("src/PgCluster.Switchover/Run/DatabaseMove.cs", "InterruptedMoves", "Switchover")]
-    [InlineData("tests/Integration/Store/Etcd/EtcdLockTests.cs", "Etcd")]
+    [InlineData("tests/Integration/Store/Etcd/EtcdLockTests.cs", "Etcd", "Store")]
     [InlineData("tests/Pester/Daemons.Tests.ps1", "Upgrade")]
     [InlineData("README.md")]
     public void A_file_touches(string file, params string[] areas) => Assert.Equal(areas, TestAreas.TouchedBy(Tests, file));

@@ -26,7 +26,8 @@ public sealed partial class TourCoverageTests
     {
         var scripts = SourceTree.Files("tests/Pester", "*.ps1")
             .ToDictionary(file => file, file => File.ReadAllText(SourceTree.PathOf(file)));
-        var byPart = SourceTree.Files("tests/Pester", "*.Tests.ps1").ToLookup(file => TestPart.Of(TestAreas.OfPester(file).Area).Name);
+        var byPart = SourceTree.Files("tests/Pester", "*.Tests.ps1").ToLookup(file =>
+            TestPart.Of(TestAreas.OfPester(SourceTree.PathOf(file)).Area).Name);
         var inputs = new JobInputs(scripts);
 
         Assert.All(Remaining, cmdlet => Assert.Contains(cmdlet.Key, inputs.FilesOf([.. byPart[cmdlet.Value]]).SelectMany(CmdletsIn)));

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Tests.Unit.Backups;
 

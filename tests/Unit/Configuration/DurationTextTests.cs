@@ -1,6 +1,5 @@
 using FsCheck;
 using FsCheck.Fluent;
-using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Configuration;

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.Daemons;
-using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Daemons;

@@ -1,6 +1,5 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Features.Daemons;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Daemons;

@@ -134,7 +134,7 @@ static partial class Product
     [GeneratedRegex(@"PreflightCheck|CheckStatus")]
     private static partial Regex CreatesChecks { get; }
 
-    [GeneratedRegex(@"^src/PgCluster\.(Cmdlets/|Client/Pictures/|Engine/EngineJson|Agent/Commands/(OutputJson|CheckCommand))")]
+    [GeneratedRegex(@"^src/PgCluster\.(Cmdlets/|Client/Pictures/|Engine/EngineJson|Agent/.*/(OutputJson|CheckCommand))")]
     private static partial Regex DisplaysChecks { get; }
 
     [GeneratedRegex(@"^[A-Z][a-z][A-Za-z0-9]*$")]

@@ -1,6 +1,5 @@
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Operations;

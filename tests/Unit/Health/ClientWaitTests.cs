@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.Activity;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.Health;
 

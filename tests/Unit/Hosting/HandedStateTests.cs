@@ -1,5 +1,4 @@
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Node;
 using PgCluster.Engine.Poolers;
 using PgCluster.Handoff;

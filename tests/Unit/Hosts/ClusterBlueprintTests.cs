@@ -1,7 +1,6 @@
 using System.Text;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Node;
 using PgCluster.Hosts;
 using PgCluster.Tests.Unit.Architecture;

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.Hosts;
 

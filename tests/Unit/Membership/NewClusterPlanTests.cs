@@ -1,7 +1,6 @@
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Features.Membership;
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Configuration;
 

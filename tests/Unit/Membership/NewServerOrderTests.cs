@@ -1,5 +1,5 @@
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Node;
 using PgCluster.Tests.Unit.Configuration;
 

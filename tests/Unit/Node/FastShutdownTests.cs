@@ -1,7 +1,6 @@
 using NSubstitute;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Node;
-using PgCluster.Engine.Ports;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Node;

@@ -5,7 +5,6 @@ using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Node;
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Replication;
 using PgCluster.Engine.Store;

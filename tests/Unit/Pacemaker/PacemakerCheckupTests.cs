@@ -1,6 +1,5 @@
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Managers.Pacemaker;
 using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Poolers;

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Tests.Unit.Poolers;

@@ -1,5 +1,3 @@
-using PgCluster.Adapters.Postgres;
-
 namespace PgCluster.Tests.Unit.Postgres;
 
 public sealed class ConnectionInfoTests

@@ -1,5 +1,4 @@
 using Npgsql;
-using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Tests.Unit.Postgres;
 

@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Postgres;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Postgres;

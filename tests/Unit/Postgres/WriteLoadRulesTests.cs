@@ -1,5 +1,4 @@
 using PgCluster.Adapters.Measurement;
-using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Tests.Unit.Postgres;
 

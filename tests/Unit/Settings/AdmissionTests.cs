@@ -3,7 +3,6 @@ using FsCheck.Fluent;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Settings;

@@ -1,7 +1,6 @@
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.Settings;
 

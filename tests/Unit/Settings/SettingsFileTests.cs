@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Unit.Support;
 

@@ -12,7 +12,7 @@ namespace PgCluster.Tests.Unit.Store;
 
 /// <summary>
 /// Each file in Released/ is named after a release's commit. It has every record that was new or changed in that release, with all
-/// properties set, as that release's own serializer wrote it. Never edit a sample.
+/// properties set, as that release's own serializer wrote it. A derived value that no release reads may be omitted.
 /// </summary>
 public sealed class ReleasedRecordTests
 {

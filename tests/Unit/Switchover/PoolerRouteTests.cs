@@ -3,7 +3,6 @@ using NSubstitute.ExceptionExtensions;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Features.Switchover;
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Support;

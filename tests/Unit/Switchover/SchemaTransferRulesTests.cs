@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Postgres;
 using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;

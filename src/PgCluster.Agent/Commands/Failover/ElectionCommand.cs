@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using PgCluster.Agent.Settings;
 
 namespace PgCluster.Agent.Commands;
 

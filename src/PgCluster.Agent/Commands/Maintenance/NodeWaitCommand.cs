@@ -1,5 +1,4 @@
 using System.CommandLine;
-using PgCluster.Agent.Settings;
 
 namespace PgCluster.Agent.Commands;
 

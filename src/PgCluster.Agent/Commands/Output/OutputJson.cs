@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using PgCluster.Agent.Backups;
 using PgCluster.Agent.Settings;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Agent.Commands;

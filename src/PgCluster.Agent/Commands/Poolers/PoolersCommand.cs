@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using PgCluster.Agent.Settings;
 using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>Writes an operation's decision by compare-and-swap. The first writer decides, and later ones get its decision.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>A period in which a leader reached no standby, and after which it reached one again.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>The options that an adoption has taken over from the former manager. Each applies while the file has its default.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace PgCluster.Engine.Cluster;
 
 /// <summary>An agent's read-only survey of its server before the cluster is adopted.</summary>

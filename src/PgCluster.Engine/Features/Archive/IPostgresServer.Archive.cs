@@ -1,5 +1,4 @@
 using PgCluster.Engine.Features.Archive;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Ports;
 

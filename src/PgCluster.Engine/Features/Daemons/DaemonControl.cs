@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Engine.Features.Daemons;
 

@@ -1,6 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
-using PgCluster.Engine.Features.MajorUpgrade;
 
 namespace PgCluster.Engine.Features.Daemons;
 

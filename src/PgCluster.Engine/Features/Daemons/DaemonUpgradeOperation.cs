@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Daemons;

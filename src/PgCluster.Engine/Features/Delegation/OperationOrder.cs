@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace PgCluster.Engine.Features.Delegation;
 
 /// <summary>An operation that a client has planned and asks an agent to run. Exactly one request is set.</summary>

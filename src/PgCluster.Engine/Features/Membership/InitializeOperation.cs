@@ -1,5 +1,3 @@
-using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Replication;
 

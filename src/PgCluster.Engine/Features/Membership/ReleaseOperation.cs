@@ -1,7 +1,5 @@
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Maintenance;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Membership;

@@ -1,6 +1,4 @@
 using PgCluster.Engine.Features.Events;
-using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Engine.Features.Notifications;
 

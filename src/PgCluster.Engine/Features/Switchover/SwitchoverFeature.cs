@@ -1,6 +1,5 @@
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Node;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Switchover;
 

@@ -1,7 +1,5 @@
 using System.Globalization;
 using PgCluster.Engine.Features.Membership;
-using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Managers.Patroni;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using PgCluster.Engine.Features.Archive;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Managers.Patroni;

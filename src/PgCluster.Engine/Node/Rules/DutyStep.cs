@@ -1,5 +1,3 @@
-using PgCluster.Engine.Operations;
-
 namespace PgCluster.Engine.Node;
 
 /// <summary>The decision of a feature's rule.</summary>

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Operations;
-
 namespace PgCluster.Engine.Node;
 
 /// <summary>The action that an agent takes on its server.</summary>

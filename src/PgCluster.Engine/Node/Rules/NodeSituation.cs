@@ -1,5 +1,3 @@
-using PgCluster.Engine.Operations;
-
 namespace PgCluster.Engine.Node;
 
 /// <summary>The inputs of an agent's decision.</summary>

@@ -1,6 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Replication;
 
 namespace PgCluster.Engine.Operations;

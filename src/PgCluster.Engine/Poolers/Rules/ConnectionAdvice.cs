@@ -1,5 +1,3 @@
-using PgCluster.Engine.Features.Settings;
-
 namespace PgCluster.Engine.Poolers;
 
 /// <summary>A connection string that suits the running poolers, with warnings for what the string cannot express.</summary>

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json;
-using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Engine.Poolers;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using PgCluster.Engine.Access;
 
 namespace PgCluster.Engine.Poolers;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Replication;
-
 namespace PgCluster.Engine.Poolers;
 
 /// <summary>Chooses the standby that a pooler's read-only entries point to.</summary>

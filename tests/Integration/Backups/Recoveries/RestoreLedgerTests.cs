@@ -1,6 +1,5 @@
 using System.Globalization;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Tests.Integration.Backups;
 using static PgCluster.Tests.Integration.Backups.BackupLab;
 

@@ -1,6 +1,4 @@
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Fixtures;
 using static PgCluster.Tests.Integration.Backups.BackupLab;

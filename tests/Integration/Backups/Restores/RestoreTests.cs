@@ -1,5 +1,4 @@
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Tests.Integration.Backups;
 using static PgCluster.Tests.Integration.UpgradedBackups.UpgradedBackupLab;
 

@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using PgCluster.Adapters.Peers;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

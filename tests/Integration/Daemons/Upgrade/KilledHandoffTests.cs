@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;

@@ -1,7 +1,5 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Store;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;

@@ -1,6 +1,4 @@
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -10,7 +10,6 @@ using PgCluster.Adapters.Process;
 using PgCluster.Agent.Hosting;
 using PgCluster.Agent.Services;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Grpc;
 using HealthClient = Grpc.Health.V1.Health.HealthClient;

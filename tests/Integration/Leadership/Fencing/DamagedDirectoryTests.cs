@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,7 +1,5 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Upgrade;

@@ -1,9 +1,6 @@
 using PgCluster.Adapters.Archive;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.MajorUpgrade;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Leadership;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;

@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using Npgsql;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fencing;

@@ -4,7 +4,6 @@ using PgCluster.Adapters.PgBouncer;
 using PgCluster.Agent.Services;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.PgBouncer;

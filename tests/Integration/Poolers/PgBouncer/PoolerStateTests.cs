@@ -2,7 +2,6 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using Npgsql.Replication;
-using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Poolers;

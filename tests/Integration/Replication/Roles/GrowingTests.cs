@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;

@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Failover;
 

@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Replication;

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Store;

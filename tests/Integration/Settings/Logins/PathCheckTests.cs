@@ -5,7 +5,6 @@ using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Integration.Failover;

@@ -1,5 +1,4 @@
 using PgCluster.Adapters.Etcd;
-using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

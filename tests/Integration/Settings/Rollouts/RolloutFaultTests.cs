@@ -1,9 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Managers.Native;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Settings;

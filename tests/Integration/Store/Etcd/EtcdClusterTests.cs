@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
-using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,6 +1,4 @@
 using PgCluster.Adapters.Etcd;
-using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;
 

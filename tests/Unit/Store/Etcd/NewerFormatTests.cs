@@ -3,8 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using PgCluster.Engine;
 using PgCluster.Engine.Cluster;
-using PgCluster.Engine.Features.Daemons;
-using PgCluster.Engine.Replication;
 using PgCluster.Engine.Store;
 
 namespace PgCluster.Tests.Unit.Etcd;

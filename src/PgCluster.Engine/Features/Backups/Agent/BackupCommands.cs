@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Features.Backups;

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Node;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Backups;
 

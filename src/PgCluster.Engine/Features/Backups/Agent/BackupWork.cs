@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using PgCluster.Engine.Node;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Backups;
 

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Features.Settings;
 

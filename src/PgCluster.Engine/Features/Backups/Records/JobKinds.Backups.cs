@@ -1,6 +1,3 @@
-using PgCluster.Engine.Features.Backups;
-using PgCluster.Engine.Operations;
-
 namespace PgCluster.Engine.Node;
 
 internal static partial class JobKinds

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace PgCluster.Engine.Features.Backups;
 
 /// <summary>The values of <see cref="RecoveryOrder.Purpose"/>.</summary>

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Settings;
 using static System.FormattableString;
 
 namespace PgCluster.Engine.Features.MajorUpgrade;

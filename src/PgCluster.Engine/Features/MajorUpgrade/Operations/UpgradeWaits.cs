@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.MajorUpgrade;

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Features.Settings;

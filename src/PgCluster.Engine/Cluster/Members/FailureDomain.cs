@@ -1,4 +1,4 @@
-namespace PgCluster.Engine.Replication;
+namespace PgCluster.Engine.Cluster;
 
 /// <summary>
 /// Names of racks, zones and sites. They compare without regard to case: treating <c>rack1</c> and <c>Rack1</c> as two domains would count
