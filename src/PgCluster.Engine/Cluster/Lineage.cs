@@ -101,7 +101,7 @@ internal sealed record Lineage(LastLeader? Leader, bool RecordsAreOutdated)
         later.Ancestors.LastOrDefault(ended => ended.Timeline <= earlier.Timeline) switch
         {
             null => Ancestry.Unknown,
-            var fork when fork.Timeline == earlier.Timeline && Compare(later.UpTo(fork), earlier) == Ancestry.Current => verdict,
+            var fork when Compare(later.UpTo(fork), earlier) == Ancestry.Current => verdict,
             _ => Ancestry.Diverged,
         };
 

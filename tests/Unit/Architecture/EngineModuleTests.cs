@@ -111,8 +111,8 @@ public sealed partial class EngineModuleTests
     [GeneratedRegex(@"^internal (?:\w+ )*(?:class|record|struct|interface|enum) (\w+)", RegexOptions.Multiline)]
     private static partial Regex Declaration();
 
-    // A name that is declared or assigned is a member's.
-    [GeneratedRegex(@"\b[A-Z]\w+\b(?! \{ get| =)")]
+    // A name that is declared, assigned or selected from a value is a member's.
+    [GeneratedRegex(@"(?<!(\b[a-z_]\w*|\))[?!]?\.)\b[A-Z]\w+\b(?! \{ get| =)")]
     private static partial Regex TypeUse();
 
     [GeneratedRegex(@"^namespace PgCluster\.Engine\.([\w.]+);", RegexOptions.Multiline)]

@@ -53,7 +53,7 @@ internal static class ElectionRule
     private static ElectionVerdict? Sooner(ElectionSituation situation, ElectionVerdict verdict)
     {
         var slow = situation.Nodes.First(n => n.Name == verdict.Winner);
-        return slow.ReplayRank > 0 && AfterFetchingWal(situation) is { } other && (other.Vouched || !verdict.Vouched)
+        return AfterFetchingWal(situation) is { } other && (other.Vouched || !verdict.Vouched)
             && situation.Nodes.First(n => n.Name == other.Winner) is var fast && fast.ReplayRank < slow.ReplayRank
             && fast.Vote!.Lsn?.BytesBehind(WalPosition.Of(other.Source!.Vote!).Lsn) < slow.ReplaySeconds * FetchedBytesPerSecond
             ? other

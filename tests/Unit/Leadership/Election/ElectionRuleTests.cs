@@ -278,6 +278,8 @@ public sealed class ElectionRuleTests
     [InlineData("pg02@1/900 pg03@1/900", "ANY 1 (pg02, pg03)", 0, "pg03", null)]
     [InlineData("pg02@1/900 pg03@1/800", "ANY 1 (pg02, pg03)", 1, "pg03", "pg02")]
     [InlineData("pg02@1/900 pg03@1/800", "", 0, "pg03", "pg02")]
+    [InlineData("pg02@1/900 pg03@1/900", "", 0, "pg03", null)]
+    [InlineData("pg02@1/900 pg03@1/800 pg04@1/800", "ANY 2 (pg02, pg03, pg04)", 0, "pg03", null)]
     [InlineData("pg02@1/900 pg03@1/900", "", 2, "pg02", null)]
     [InlineData("pg02@1/900 pg03@1/900", "", null, "pg02", null)]
     [InlineData("pg02@1/900 pg03@1/900", "pg02", 0, "pg02", null)]
@@ -308,6 +310,78 @@ public sealed class ElectionRuleTests
         situation = Change(situation, "pg01", node => node with { ReplaySeconds = replaySeconds, ServingFaults = faults });
 
         Assert.Equal(("pg01", true), (ElectionRule.Decide(situation).Winner, ElectionRule.Decide(situation).Vouched));
+    }
+
+    [Theory]
+    [InlineData(0, "pg03", "pg02")]
+    [InlineData(60, "pg02", null)]
+    public void An_asynchronous_standby_fetches_WAL_only_if_it_replays_sooner(int replaySeconds, string winner, string? source)
+    {
+        var situation = Change(Situation("pg02@1/900 pg03@1/800", ""), "pg02", node => node with { ReplaySeconds = 60 });
+
+        var verdict = ElectionRule.Decide(Change(situation, "pg03", node => node with { ReplaySeconds = replaySeconds }));
+
+        Assert.Equal((winner, source), (verdict.Winner, verdict.Source?.Name));
+        Assert.Equal(source is null, verdict.Candidates[0].Reasons[0].Contains("to replay", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(600, "pg03")]
+    [InlineData(601, null)]
+    public void A_standby_that_has_replayed_beyond_the_fork_cannot_fetch_the_later_timeline(ulong replayed, string? winner)
+    {
+        var situation = Situation("pg02@2/900 pg03@1/700", "") with { LastLeader = Lost with { Timeline = 2 } };
+        situation = Change(situation, "pg02", n => n with { Barred = "barred", Vote = n.Vote! with { Ancestors = [new(1, new(600))] } });
+        situation = Change(situation, "pg03", n => n with { Vote = n.Vote! with { ReplayLsn = new(replayed) } });
+
+        Assert.Equal(winner, ElectionRule.Decide(situation).Winner);
+    }
+
+    [Theory]
+    [InlineData("1", 100)]
+    [InlineData("foreign", 1000)]
+    public void An_abandoned_or_foreign_timeline_does_not_disqualify_the_others(string system, ulong fork)
+    {
+        var situation = Change(
+            Situation("pg02@1/900 pg03@1/900 pg04@2/1100", "") with { LastLeader = Lost with { Flushed = new(1000) } }, "pg04",
+            node => node with { Vote = node.Vote! with { SystemIdentifier = system, Ancestors = [new(1, new(fork))] } });
+
+        Assert.Equal(["pg02", "pg03"], Ranked(situation));
+    }
+
+    [Theory]
+    [InlineData(false, "no node is eligible")]
+    [InlineData(true, "may still be running")]
+    public void A_stopped_standby_is_not_elected_and_the_verdict_names_the_cause(bool isUnguarded, string cause)
+    {
+        var situation = Situation("pg02@1/900", "") with { LastLeader = Lost with { Unguarded = isUnguarded } };
+
+        var verdict = ElectionRule.Decide(Change(situation, "pg02", n => n with { Vote = n.Vote! with { State = NodeState.Stopped } }));
+
+        Assert.Contains(cause, verdict.Evidence, StringComparison.Ordinal);
+        Assert.Contains(nameof(NodeState.Stopped), verdict.Candidates[1].Reasons[0], StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Standbys_are_ranked_before_the_first_leader() =>
+        Assert.Equal(["pg02"], Ranked(Situation("pg02@1/900", "") with { LastLeader = null, Synchronous = null }));
+
+    [Fact]
+    public void The_last_leader_is_eligible_although_its_list_does_not_name_it() =>
+        Assert.Equal(["pg01"], Ranked(Situation("pg01@1/1000 pg02-", "ANY 1 (pg02)")));
+
+    [Theory]
+    [InlineData(1, "pg02@2/100")]
+    [InlineData(2, "pg02@2/900")]
+    public void The_loss_is_not_measured_from_positions_of_an_earlier_timeline(int recorded, string votes)
+    {
+        var earlier = SynchronousPolicyRecord.Parse("pg03", 1, "").EndedAt(new(1, new(50)));
+        var situation = Situation(votes, "") with
+        {
+            LastLeader = Lost with { Timeline = recorded }, Synchronous = SynchronousPolicyRecord.Parse("pg01", 2, "").Before(earlier),
+        };
+
+        Assert.Equal(["pg02"], Ranked(situation));
     }
 
     private static string[] Ranked(ElectionSituation situation) =>
