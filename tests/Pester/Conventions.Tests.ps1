@@ -148,6 +148,7 @@ Describe 'The target of a cmdlet' {
 
         { Get-PgClusterNode $node, (Get-PgClusterNode) } | Should -Throw '*different clusters*'
         { Restart-PgClusterNode ([PgCluster.OperationReport]@{ Cluster = 'b' }) } | Should -Throw '*does not name a node*'
+        { 'Nodes of shop', 'Name,Weight' | ConvertFrom-Csv | Set-PgClusterNode } | Should -Throw "*columns are 'Nodes of shop'*"
     }
 
     It 'is found by name without a session: <_>' -ForEach @(

@@ -4,7 +4,6 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Node;
 using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Adapters.PgBouncer;

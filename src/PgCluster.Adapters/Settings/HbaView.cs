@@ -1,6 +1,5 @@
 using System.Text.Json;
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Node;
 
 namespace PgCluster.Adapters.Settings;
 

@@ -27,7 +27,10 @@ public sealed class NameFromObjectAttribute(string kind) : ArgumentTransformatio
     /// <summary>The object for which this name is a placeholder; null for a real name.</summary>
     internal static PSObject? Unnamed(string name) => Placeholders.TryGetValue(name, out var item) ? item : null;
 
-    internal string Complaint(PSObject item) => $"this object of type {item.TypeNames[0]} does not name a {Kind}";
+    internal string Complaint(PSObject item) => item.BaseObject is PSCustomObject && ObjectNames.TypeOf(item) is null
+        ? $"this row does not name a {Kind}; it needs a value in the column Name, and its columns are "
+            + string.Join(", ", item.Properties.Select(column => $"'{column.Name}'"))
+        : $"this object of type {item.TypeNames[0]} does not name a {Kind}";
 
     private IEnumerable<object?> NamesOf(object? item)
     {

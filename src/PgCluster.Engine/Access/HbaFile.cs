@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Access;
 

@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Node;
 using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;

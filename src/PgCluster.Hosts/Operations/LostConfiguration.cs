@@ -1,7 +1,6 @@
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Settings;
-using PgCluster.Engine.Node;
 
 namespace PgCluster.Hosts;
 

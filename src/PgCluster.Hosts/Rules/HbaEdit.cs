@@ -1,5 +1,4 @@
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Node;
 
 namespace PgCluster.Hosts;
 

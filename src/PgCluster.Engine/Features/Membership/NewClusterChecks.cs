@@ -1,6 +1,5 @@
 using System.Globalization;
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Features.Membership;
 

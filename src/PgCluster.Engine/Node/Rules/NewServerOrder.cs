@@ -1,4 +1,3 @@
-using System.Net;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Replication;
 

@@ -1,6 +1,5 @@
 using System.Net;
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Node;
 
 namespace PgCluster.Engine.Features.Settings;
 
