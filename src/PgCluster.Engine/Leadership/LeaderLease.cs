@@ -55,7 +55,7 @@ internal sealed partial class LeaderLease(
     public Action<string, string>? OnLost { get; set; }
 
     /// <summary>
-    /// The failsafe callback; null for none. It is called repeatedly once half of the lease has passed without a renewal. It returns true
+    /// The failsafe callback; null for none. It is called repeatedly after a third of the lease without a renewal. It returns true
     /// if every other node promises not to elect a leader for one lease length, which counts as a renewal from the time of the call. Its
     /// bool argument is true if etcd responds but is full.
     /// </summary>
@@ -415,7 +415,7 @@ internal sealed partial class LeaderLease(
                 }
 
                 // Once promises replace the heartbeats they are as frequent, because they carry the leader's position.
-                var askAfter = provenAt == hold.ConfirmedAt ? timing.HeartbeatInterval : timing.TimeToLive / 2;
+                var askAfter = provenAt == hold.ConfirmedAt ? timing.HeartbeatInterval : timing.TimeToLive / 3;
                 if (RequestConfirmation is not null && hold.IsGuarded && asking.IsCompleted && age > askAfter)
                 {
                     asking = AskAsync(hold, left);

@@ -96,6 +96,9 @@ internal sealed class NodeActions(
             case NodeAction.StopDeposed:
                 await stepDown.RunAsync("PostgreSQL was started read-only after this node had lost the leader lease");
                 break;
+            case NodeAction.StopDamaged:
+                await stepDown.RunAsync("the data directory was deleted or damaged");
+                break;
             case NodeAction.StopReplaced:
                 await stepDown.RunAsync(situation.Step!.Detail);
                 break;

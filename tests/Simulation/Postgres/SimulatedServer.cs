@@ -10,6 +10,9 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
 {
     private readonly ServerAccess _access;
 
+    // Like the adapter, a new agent does not wait for a server that it finds frozen.
+    private bool _hasResponded;
+
     public SimulatedServer(SimulatedProcess agent, Server server, TimeSpan connectTimeout)
     {
         _access = new(agent, server, connectTimeout);
@@ -50,7 +53,8 @@ internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
     {
         var answers = Server is { Postmaster: { } postmaster, Files.Signal: not Signal.Deposed }
-            && await _access.AnswersAsync(postmaster, cancellationToken);
+            && (_hasResponded || !postmaster.Process.IsFrozen) && await _access.AnswersAsync(postmaster, cancellationToken);
+        _hasResponded |= answers;
         var status = answers ? ServerStatus.OfRunning(Server.Postmaster!) : ServerStatus.OfSilent(Server);
         await _access.Moment();
         return status;

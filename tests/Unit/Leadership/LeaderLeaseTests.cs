@@ -215,10 +215,10 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         var asked = 0;
         _leaderLease.RequestConfirmation = (_, _, _) => Task.FromResult(++asked > 0);
         await TakeAsync();
-        await PassAsync(12);
+        await PassAsync(8);
         Assert.Equal(0, asked);
 
-        await PassAsync(200);
+        await PassAsync(204);
 
         await _time.WhenTimerAsync(Look);
         Assert.True(_leaderLease.IsHeld);

@@ -36,6 +36,16 @@ public sealed class DeposedRuleTests
         NodeAction.StopDeposed,
         NodeRule.Decide(Situation(Stopped with { State = NodeState.Starting, Deposed = true, PostmasterPid = 7 }, leader)));
 
+    [Theory]
+    [InlineData("pg02", false, true)]
+    [InlineData("pg02", true, false)]
+    [InlineData("pg01", false, false)]
+    public void A_server_without_its_files_is_stopped_while_another_node_leads(string leader, bool inMaintenance, bool isStopped)
+    {
+        var server = new PostgresStatus { State = NodeState.Unknown, Data = DataDirectoryState.Other, PostmasterPid = 7 };
+        Assert.Equal(isStopped, NodeRule.Decide(Situation(server, leader) with { Suspended = inMaintenance }) == NodeAction.StopDamaged);
+    }
+
     private static NodeSituation Situation(PostgresStatus server, string? leader) => new("pg01", server)
     {
         Leader = leader is null ? null : new LeaderRecord(leader, 2, "term"),

@@ -10,8 +10,6 @@ namespace PgCluster.Adapters.Postgres;
 internal sealed class BaseBackup(
     string dataDirectory, RewindWork rewind, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
 {
-    private static readonly string[] AccessFiles = ["pg_hba.conf", "pg_ident.conf"];
-
     private readonly BackupLocation _data = BackupLocation.OfData(dataDirectory);
     private List<BackupLocation> _places = [];
 
@@ -30,11 +28,12 @@ internal sealed class BaseBackup(
         }
     }
 
-    /// <summary>Copies the upstream, with the node's own configuration.</summary>
+    /// <summary>Copies the upstream.</summary>
+    /// <param name="hasOwn">True to keep the node's own configuration.</param>
     /// <param name="repository">The source to try first; null for none.</param>
     /// <returns>The data directory of the complete copy, which is not in place yet.</returns>
     internal async Task<string> CopyAsync(
-        StandbyFromBackup? repository, Action<CopyProgress>? progress, CancellationToken cancellationToken)
+        bool hasOwn, StandbyFromBackup? repository, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
         _places = BackupLocation.Find(dataDirectory, tablespaces);
@@ -50,7 +49,7 @@ internal sealed class BaseBackup(
             _places.ForEach(place => PrivateDirectory.Create(place.Work, owner));
 
             // First, so that an error in these files does not waste a base backup.
-            var own = SaveOwnFiles();
+            var own = hasOwn || rewind.Phase != RewindPhase.None ? SaveOwnFiles() : null;
             IsFromRepository = repository is not null && await repository.TryRestoreAsync(link, _places, progress, cancellationToken);
             if (!IsFromRepository)
             {
@@ -59,7 +58,7 @@ internal sealed class BaseBackup(
 
             if (own is not null)
             {
-                NodeFiles.Copy(_data.Copy, IsForeign() ? AccessFiles.Intersect(NodeFiles.Find(_data.Copy)) : [], own, owner);
+                NodeFiles.Copy(_data.Copy, IsForeign() ? NodeFiles.Access.Intersect(NodeFiles.Find(_data.Copy)) : [], own, owner);
                 NodeFiles.Restore(own, _data.Copy, owner);
             }
 

@@ -12,6 +12,8 @@ internal static class NodeFiles
     private const long MaxBytes = 16 << 20;
     private const int MaxDepth = 10;
 
+    internal static readonly string[] Access = ["pg_hba.conf", "pg_ident.conf"];
+
     private static readonly HashSet<string> ServersOwn = new(StringComparer.Ordinal)
     {
         "PG_VERSION", "backup_label", "backup_label.old", "backup_manifest", "current_logfiles", "current_logfiles.tmp", "fallback_promote",
@@ -89,7 +91,9 @@ internal static class NodeFiles
         using var rights = FileSystemIdentity.Of(owner);
         var own = Directory.EnumerateFiles(saved, "*", SearchOption.AllDirectories).Select(path => Path.GetRelativePath(saved, path))
             .ToList();
-        foreach (var foreign in TopLevel(dataDirectory).Except(own, StringComparer.Ordinal))
+
+        // A damaged directory may have lost its access rules, without which the server cannot start.
+        foreach (var foreign in TopLevel(dataDirectory).Except([.. own, .. own.Contains("postgresql.conf") ? Access : []]))
         {
             File.Delete(Path.Combine(dataDirectory, foreign));
         }

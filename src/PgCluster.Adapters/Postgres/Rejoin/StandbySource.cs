@@ -104,13 +104,13 @@ internal sealed class StandbySource(
             var backup = new BaseBackup(server.Options.DataDirectory, server.Rewinding(), link, next.Tools(), server.Owner, server.Time);
 
             // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
-            var hasOwn = (Directory.Exists(server.Options.DataDirectory) && NodeFiles.Find(server.Options.DataDirectory).Count > 0)
+            var hasOwn = (!BackupLocation.OfData(server.Options.DataDirectory).IsEmpty && File.Exists(server.MainConfigFile))
                 || await upstreamConfig.ReachAsync(upstream, () => obstacles.NeedsOwnConfigurationAsync(link, cancellationToken));
             var theirs = hasOwn
                 ? default((string, string)?)
                 : await upstreamConfig.ReachAsync(upstream, () => link.ReadOwnSettingsAsync(cancellationToken));
             var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
-            var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(fromBackup, progress, cancellationToken));
+            var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(hasOwn, fromBackup, progress, cancellationToken));
             settings.Edit_NeedsGate(
                 conf => upstreamConfig.SetUpstream(conf, upstream, inForce)
                     | (backup.IsFromRepository && restore.Resume(conf) | fromBackup!.SetRestoreCommand(conf))

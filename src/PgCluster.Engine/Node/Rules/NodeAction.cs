@@ -59,6 +59,9 @@ internal enum NodeAction
     /// <summary>Stop a demoted primary that runs in recovery.</summary>
     StopDeposed,
 
+    /// <summary>Stop a standby that runs without its files. It would acknowledge commits that no election could recover.</summary>
+    StopDamaged,
+
     /// <summary>Start a server to which an operator has given recovery.signal, under the leader lease.</summary>
     StartRecovery,
 

@@ -90,6 +90,7 @@ internal static class NodeRule
         { Server: { Deposed: true, PostmasterPid: > 0 } } => NodeAction.StopDeposed,
         { HoldsLease: true, Server: { State: NodeState.Starting or NodeState.Unknown } or { Role: NodeRole.Standby } }
             when UnresponsiveLeader(s) is { } action => action,
+        { Server: { HasLostData: true, PostmasterPid: > 0 }, IsSuperseded: true, Suspended: false } => NodeAction.StopDamaged,
         { Server.Data: DataDirectoryState.Empty } => Empty(s),
         _ => OfThisCluster(s),
     };

@@ -47,7 +47,9 @@ internal static class PoolerCheckup
             };
         }
 
-        PreflightCheck[] late = [.. FailoverChecks.Proxies(facts.View, false, new FailoverRequest())];
+        PreflightCheck[] late = facts.View.Store.HasQuorum || poolers.Length == 0
+            ? [.. FailoverChecks.Proxies(facts.View, false, new FailoverRequest())]
+            : [new("PoolerFollows", CheckStatus.Warning, "the proxies' reports cannot be read without etcd", "restore etcd's quorum")];
         foreach (var check in late.Length > 0 || poolers.Length == 0
             ? late
             : [new("PoolerFollows", CheckStatus.Passed, "every pooler can be repointed to a new primary")])

@@ -19,6 +19,8 @@ internal static class Remedies
         _ when view.Primary is null => PrimaryFirst,
         { Node.State: NodeState.Foreign } or { Report.LastFailure: not null } =>
             $"correct that on {node.Name}, or run Repair-PgClusterNode {node.Name} -Method Clone -KeepCopy to reinitialize it",
+        { Postgres.ReplayPaused: true } => $"its replay is paused: run SELECT pg_wal_replay_resume() on {node.Name}",
+        { Postgres.Data: DataDirectoryState.Other } => $"run Repair-PgClusterNode {node.Name}",
         _ => $"run Repair-PgClusterNode {node.Name} unless the agent repairs it within a minute",
     };
 

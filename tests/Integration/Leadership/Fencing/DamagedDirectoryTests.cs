@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Fencing;
 
-/// <summary>The files of a running primary are deleted.</summary>
+/// <summary>The files of a running server are deleted.</summary>
 [Trait("Run", "all")]
 public sealed class DamagedDirectoryTests
 {
@@ -48,6 +48,22 @@ public sealed class DamagedDirectoryTests
         await lab.UntilRecordedAsync(before, "step-down", "cannot start sessions");
         await lab.WaitUntilLedAndSoundAsync();
         Assert.Equal(0, (await writers.StopAsync(Token)).LostCommits);
+    }
+
+    [Theory]
+    [Trait("Run", "soak")]
+    [InlineData("postgresql.conf")]
+    [InlineData("pg_hba.conf")]
+    public async Task A_half_deleted_standby_is_stopped_and_its_repair_replaces_the_missing_configuration(string file)
+    {
+        await using var lab = await PrivateLab.StartAsync(2);
+        var postmaster = lab.Postmaster("pg02");
+        File.Delete(Path.Combine(lab.DataOf("pg02"), file));
+        File.Delete(Path.Combine(lab.DataOf("pg02"), "global", "pg_control"));
+
+        await Poll.UntilAsync("pg02 is stopped", () => Task.FromResult(!postmaster.IsRunning));
+        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(new RepairRequest { Node = "pg02" }, Token));
+        await lab.WaitUntilLedAndSoundAsync();
     }
 
     [Fact]
