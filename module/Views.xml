@@ -131,7 +131,7 @@
     </Table>
     <List Type="ClusterSummary" Name="ClusterSummaryList"
       Columns="Name, Manager, Primary, PrimaryAddress, Timeline, Nodes, NodesRunning, SynchronousMode, SynchronousStandbys,
-        DataLossBound, FailoverTime, FailoverTimeReason, Poolers, PoolersPaused, Quorum, LockHolder,
+        DataLossBound, FailoverTime, FailoverTimeReason, VirtualAddress, VirtualAddressHolder, Poolers, PoolersPaused, Quorum, LockHolder,
         Failover, SuspendedNodes, Notes, ConfigFile" />
     <Table Type="PgClusterSession" Columns="Id, Cluster, Nodes, IsOpen, IsDefault, ConfigFile" />
     <List Type="PgClusterSetup" Columns="Cluster, ConnectionString, ConfigFile, PasswordFile" />

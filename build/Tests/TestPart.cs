@@ -20,6 +20,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("failover", "Failover"),
         new("together", "Together"),
         new("hosts", "Hosts"),
+        new("virtual-address", "VirtualAddress"),
         new("fencing", "Dependencies", "Fencing"),
         new("ageing", "Ageing"),
         new("backups", "Backups"),

@@ -3,11 +3,17 @@ using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using PgCluster;
 using PgCluster.Agent.Commands;
+using PgCluster.Agent.VirtualAddress;
 
 // The software watchdog skips the parser, so that it starts quickly and stays small.
 if (args is [GuardCommand.Name, var dataDirectory])
 {
     return await GuardCommand.RunAsync(dataDirectory);
+}
+
+if (args is [AddressHelperCommand.Name, var configFile])
+{
+    return AddressHelperCommand.Run(configFile);
 }
 
 Console.SetOut(new VisibleWriter(Console.Out));

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters;
 using PgCluster.Engine.Features.Membership;
+using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;
@@ -128,6 +129,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             DataLossBound = DataLossBound.Check(view, site.Config).Evidence,
             FailoverTime = view.Primary?.Report?.FailoverTime?.Length,
             FailoverTimeReason = view.Primary?.Report?.FailoverTime?.Why,
+            VirtualAddress = VirtualAddressConfig.EndPointOf(site.Config)?.Host,
+            VirtualAddressHolder = AddressCheckup.HoldersIn(view) is [var only] ? only : null,
             Poolers = view.Poolers.Count,
             PoolersPaused = view.Poolers.Count(p => p.Pooler.State is PoolerState.Paused or PoolerState.Pausing),
             Quorum = view.Store.HasQuorum,

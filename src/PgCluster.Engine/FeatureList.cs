@@ -3,6 +3,7 @@ using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Features.Switchover;
+using PgCluster.Engine.Features.VirtualAddress;
 
 namespace PgCluster.Engine;
 
@@ -11,5 +12,8 @@ internal static class FeatureList
 {
     /// <summary>The first duty that has a step for the server decides.</summary>
     public static IReadOnlyList<Feature> All { get; } =
-        [new ArchiveFeature(), new MajorUpgradeFeature(), new BackupsFeature(), new SettingsFeature(), new SwitchoverFeature()];
+    [
+        new ArchiveFeature(), new MajorUpgradeFeature(), new BackupsFeature(), new SettingsFeature(), new SwitchoverFeature(),
+        new VirtualAddressFeature(),
+    ];
 }

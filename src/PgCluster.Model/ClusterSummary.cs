@@ -44,6 +44,12 @@ public sealed record ClusterSummary
     /// <summary>Why <see cref="FailoverTime"/> has that value; null if it has none.</summary>
     public string? FailoverTimeReason { get; init; }
 
+    /// <summary>The address for all clients; null if the cluster has none.</summary>
+    public string? VirtualAddress { get; init; }
+
+    /// <summary>The node that has <see cref="VirtualAddress"/>; null unless exactly one reports it.</summary>
+    public string? VirtualAddressHolder { get; init; }
+
     /// <summary>The number of poolers.</summary>
     public int Poolers { get; init; }
 

@@ -15,6 +15,7 @@ internal static class OperationKinds
     public const string Settings = "settings";
     public const string Synchronous = "synchronous";
     public const string Handover = "handover";
+    public const string MoveAddress = "move-address";
     public const string Upgrade = "upgrade";
     public const string MajorUpgrade = "major-upgrade";
     public const string UpgradeRehearsal = "major-upgrade-rehearsal";

@@ -1,6 +1,7 @@
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Faults;
 using PgCluster.Tests.Simulation.Oracles;
+using PgCluster.Tests.Simulation.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation;
 
@@ -55,6 +56,7 @@ internal sealed class Scenario
         await _world.Outside.After(Seconds(12));
         _world.Outside.Serve(_snapshots.RunAsync);
         new Durability(_cluster).Watch();
+        _ = AddressOracle.WatchAsync(_cluster);
         if (_regression is { Fault: var fault })
         {
             await (_regression.IsDrill

@@ -41,6 +41,14 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
             : null;
     }
 
+    /// <summary>True if a server presents a certificate that is not valid for this name.</summary>
+    public async Task<bool> LacksNameAsync(HostPort address, string name, CancellationToken cancellationToken)
+    {
+        var errors = SslPolicyErrors.None;
+        await ReadAsync(CertificateExpiry.Postgres, address, () => new() { TargetHost = name }, cancellationToken, e => errors = e);
+        return errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch);
+    }
+
     private static async Task<bool> StartTlsAsync(NetworkStream stream, CancellationToken cancellationToken)
     {
         var response = new byte[1];
@@ -64,7 +72,7 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
             if (program == CertificateExpiry.Etcd || await StartTlsAsync(stream, limit.Token))
             {
                 var options = createOptions();
-                options.TargetHost = address.Host;
+                options.TargetHost ??= address.Host;
                 options.AllowTlsResume = false;
                 options.CertificateChainPolicy ??=
                     new() { TrustMode = X509ChainTrustMode.CustomRootTrust, DisableCertificateDownloads = true };

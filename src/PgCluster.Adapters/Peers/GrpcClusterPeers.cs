@@ -5,11 +5,13 @@ using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.MajorUpgrade;
 using PgCluster.Adapters.Settings;
+using PgCluster.Adapters.VirtualAddress;
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Protos.V1;
 
@@ -37,6 +39,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     public IBackupAgent Backups(string name) => new GrpcBackupAgent(name, new BackupAgent.BackupAgentClient(Agent(name)));
 
     public IUpgradeAgent Upgrades(string name) => new GrpcUpgradeAgent(name, new UpgradeAgent.UpgradeAgentClient(Agent(name)));
+
+    public IAddressAgent Address(string name) => new GrpcAddressAgent(new AddressAgent.AddressAgentClient(Agent(name)));
 
     public IPoolerAgent Pooler(string name, string keeper)
     {

@@ -25,7 +25,13 @@ internal sealed partial class AgentStop(
     public async Task HandOverAsync(CancellationToken cancellationToken)
     {
         node.RetireStandbyLease();
-        var cause = node.Shutdown.IsServerManaged ? await FindCauseAsync(cancellationToken) : StopCause.AgentOnly;
+        var cause = await FindCauseAsync(cancellationToken);
+        await DrainAsync(node.Shutdown.IsServerManaged ? cause : StopCause.AgentOnly, cancellationToken);
+        await (cause == StopCause.AgentOnly ? Task.CompletedTask : node.Shutdown.LeaveAsync(cancellationToken));
+    }
+
+    private async Task DrainAsync(StopCause cause, CancellationToken cancellationToken)
+    {
         if (cause == StopCause.AgentOnly || (cause == StopCause.UnitStop && node.IsClusterSuspended))
         {
             await (config.Agent.HandoverOnStop

@@ -6,6 +6,7 @@ using PgCluster.Agent.Backups;
 using PgCluster.Agent.MajorUpgrade;
 using PgCluster.Agent.Services;
 using PgCluster.Agent.Settings;
+using PgCluster.Agent.VirtualAddress;
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
@@ -90,12 +91,17 @@ internal sealed partial class NativeNodeHost(
         var handover = new DrainOnStop(self.Name, cluster, logs.CreateLogger<DrainOnStop>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
         var operations = new OperationHost(cluster);
+        await using var address = config.VirtualAddress.IsEnabled ? new AddressAgentService(node, self.Name, services.Peers, time) : null;
         var listening = services.ListenAsync(
-            node, new FailoverMigration(cluster), loaded, Protos.V1.LeaseGrantor.BindService(new LeaseGrantorService(node.Grantor)),
-            Protos.V1.OperationHost.BindService(new OperationHostService(operations)),
-            Protos.V1.SettingsAgent.BindService(new SettingsAgentService(node.Settings)),
-            Protos.V1.UpgradeAgent.BindService(new UpgradeAgentService(node.Upgrades, config)),
-            Protos.V1.BackupAgent.BindService(new BackupAgentService(node.Backups, config)));
+            node, new FailoverMigration(cluster), loaded,
+            [
+                Protos.V1.LeaseGrantor.BindService(new LeaseGrantorService(node.Grantor)),
+                Protos.V1.OperationHost.BindService(new OperationHostService(operations)),
+                Protos.V1.SettingsAgent.BindService(new SettingsAgentService(node.Settings)),
+                Protos.V1.UpgradeAgent.BindService(new UpgradeAgentService(node.Upgrades, config)),
+                Protos.V1.BackupAgent.BindService(new BackupAgentService(node.Backups, config)),
+                .. address is null ? [] : new[] { Protos.V1.AddressAgent.BindService(address) },
+            ]);
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken)));
         await services.InheritAsync(cancellationToken);
         node.ContinueFrom(parts.Memory);

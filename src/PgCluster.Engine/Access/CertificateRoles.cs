@@ -29,6 +29,7 @@ internal static class CertificateRoles
     private const string ReadWal = "pgcluster.v1.BackupAgent/ReadWal";
     private const string ReadPackage = "pgcluster.v1.UpgradeAgent/ReadPackage";
     private const string ReadLogins = "pgcluster.v1.SettingsAgent/ReadLogins";
+    private const string ExchangeAddress = "pgcluster.v1.AddressAgent/Exchange";
     private const string RenewGrant = "pgcluster.v1.LeaseGrantor/RenewGrant";
     private const string GetRevokedGrant = "pgcluster.v1.LeaseGrantor/GetRevokedGrant";
 
@@ -37,11 +38,11 @@ internal static class CertificateRoles
         "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
         "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer",
         "pgcluster.v1.BackupAgent/SurveyBackups", NodeAgent + "GetActivity", PoolerKeeper + "GetLinkedClients",
-        "pgcluster.v1.Diagnostics/CheckPoolerLogins", NodeAgent + "TryServing");
+        "pgcluster.v1.Diagnostics/CheckPoolerLogins", NodeAgent + "TryServing", "pgcluster.v1.AddressAgent/TryAsClient");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch", RenewGrant, GetRevokedGrant, ListWal, ReadWal, ReadLogins,
-        ReadPackage);
+        ReadPackage, ExchangeAddress);
 
     // These calls are not for readers, but are not logged, because they change nothing or occur several times a second.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
@@ -51,7 +52,7 @@ internal static class CertificateRoles
         "pgcluster.v1.Diagnostics/GetLog", PoolerKeeper + "GetBusyServers", "pgcluster.v1.OperationHost/WatchOperation", RenewGrant,
         GetRevokedGrant, "pgcluster.v1.SettingsAgent/ReadSettings", "pgcluster.v1.BackupAgent/GetRecovery",
         "pgcluster.v1.BackupAgent/SurveyRestore", "pgcluster.v1.BackupAgent/RequireVersion", ListWal, ReadWal, ReadLogins,
-        ReadPackage, "pgcluster.v1.UpgradeAgent/SurveyData", "pgcluster.v1.UpgradeAgent/KeepRehearsal");
+        ReadPackage, "pgcluster.v1.UpgradeAgent/SurveyData", "pgcluster.v1.UpgradeAgent/KeepRehearsal", ExchangeAddress);
 
     /// <summary>Whether certificates have different roles. Without <c>tls.operators</c>, each has all privileges.</summary>
     public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;

@@ -35,6 +35,8 @@ internal sealed record ClusterConfig
 
     public ProxyConfig Proxy { get; init; } = new();
 
+    public VirtualAddressConfig VirtualAddress { get; init; } = new();
+
     public LeaderConfig Leader { get; init; } = new();
 
     public RejoinConfig Rejoin { get; init; } = new();

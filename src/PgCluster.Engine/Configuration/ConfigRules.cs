@@ -31,6 +31,7 @@ internal static class ConfigRules
             .. Cascades(config),
             .. SynchronousStandbys(config),
             .. config.Backup.Check(config.Manager),
+            .. config.VirtualAddress.Check(config),
         ];
     }
 

@@ -182,6 +182,7 @@ internal static class ConfigSchema
                 "Maximum amount of WAL to retain for a node that is not streaming. Beyond this limit, its slot is dropped." },
         },
         BackupConfig.Section(),
+        VirtualAddressConfig.Section(),
         new TableSection<FailoverConfig>("failover",
             "Modes, timeouts and limits of planned and automatic failovers.",
             c => c.Failover, (c, s) => c with { Failover = s })
@@ -281,7 +282,7 @@ internal static class ConfigSchema
             { "hook", CommandLine, r => r.Hook, (r, v) => r with { Hook = v },
                 "Program and arguments that the leader runs after every role adjustment. It receives the plan as JSON on standard input." },
             { "hook_timeout", Duration(), r => r.HookTimeout, (r, v) => r with { HookTimeout = v },
-                "Time after which roles.hook or agent.callback is killed." },
+                "Time after which roles.hook or a callback is killed." },
         },
         new TableSection<PacemakerConfig>("pacemaker",
             "Access to Pacemaker. Used only if cluster.manager is \"pacemaker\".",

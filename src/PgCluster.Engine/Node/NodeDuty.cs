@@ -44,6 +44,9 @@ internal abstract class NodeDuty
     public virtual Task<string?> FindReplacedPrimaryAsync(ClusterState state, CancellationToken cancellationToken) =>
         Task.FromResult<string?>(null);
 
+    /// <summary>Called before the loops end, if no other agent process follows soon.</summary>
+    public virtual Task LeaveAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
     public virtual NodeReport AddTo(NodeReport report) => report;
 
     public virtual NodeMemory AddTo(NodeMemory memory) => memory;

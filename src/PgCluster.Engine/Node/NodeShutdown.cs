@@ -2,7 +2,7 @@ using PgCluster.Engine.Leadership;
 
 namespace PgCluster.Engine.Node;
 
-/// <summary>Stops the server of a node that shuts down, after the agent's loop has ended.</summary>
+/// <summary>The last steps of a node that shuts down.</summary>
 internal sealed class NodeShutdown(NodeContext node, AutomaticFailover failover)
 {
     /// <summary>
@@ -10,8 +10,11 @@ internal sealed class NodeShutdown(NodeContext node, AutomaticFailover failover)
     /// </summary>
     public bool IsServerManaged => node is { WaitsFor: null, Cluster: { } cluster } && !cluster.IsForeign(node.Status?.SystemIdentifier);
 
+    /// <inheritdoc cref="NodeDuty.LeaveAsync"/>
+    public Task LeaveAsync(CancellationToken cancellationToken) => node.EachDutyAsync(duty => duty.LeaveAsync(cancellationToken));
+
     /// <summary>
-    /// Stops the server. A leader pauses the poolers first and releases the lease last, so that a standby is elected immediately.
+    /// Stops the server, after the agent's loop has ended. A leader pauses the poolers first and releases the lease last, so that a standby is elected immediately.
     /// </summary>
     public Task RunAsync(string why) => failover.ShutDownAsync(why);
 }

@@ -29,7 +29,8 @@ internal sealed class HostCleanup(HostPlan plan)
                 "correct data_directory, or omit -RemoveData and delete the data yourself", Reason.ForeignServer));
         }
 
-        foreach (var unit in Host.Units.Except([HostRoles.EtcdUnit]).Reverse().Concat(uninstalls && HasEtcd ? [HostRoles.EtcdUnit] : []))
+        var units = Host.Units.Except([HostRoles.EtcdUnit]).Reverse().Union([HostRoles.AddressUnit]);
+        foreach (var unit in units.Concat(uninstalls && HasEtcd ? [HostRoles.EtcdUnit] : []))
         {
             if (await plan.Systemd.ShowAsync(unit, cancellationToken) is { IsInstalled: true, IsMasked: false })
             {

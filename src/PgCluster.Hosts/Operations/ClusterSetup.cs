@@ -40,11 +40,13 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
         var script = HostScripts.Survey(paths) + HostScripts.SurveyNewHost(data) + (request.BackupRepository is ['/', ..] repository
             ? HostScripts.SurveyRepository(repository, backup.GetValueOrDefault("stanza", request.Name).Trim('"'))
             : "");
+        script += HostScripts.SurveyAddress(VirtualAddressConfig.Normalize(request.VirtualAddress ?? "") ?? "");
         var targets = request.Nodes.Append(request.Witness).OfType<string>().Select(SshTarget.Parse).ToList();
         Fleet.Hosts.AddRange(await Task.WhenAll(targets.Select(target => Fleet.SurveyAsync(target, script, cancellationToken))));
         _ = Pass(Fleet.Hosts.Select(host => host.Obstacle ?? HostChecks.Access(host.Survey)))
             && Pass(HostChecks.Distinct(Fleet.Hosts.Select(host => (host.Name, host.Survey.Address)), [ClusterBlueprint.Operator]))
-            && (!request.Adopt || CheckServers()) && Declare(backup) && Pass(Fleet.Hosts.SelectMany(CheckHost)) && Pass(CheckRepository());
+            && (!request.Adopt || CheckServers()) && Declare(backup) && Pass(Fleet.Hosts.SelectMany(CheckHost)) && Pass(CheckRepository())
+            && Pass(AddressChecks.Run(Folder.Config, Nodes));
         var kind = request.Adopt ? OperationKinds.AdoptHosts : OperationKinds.CreateHosts;
         return CreatePlan(new OperationPlan { Kind = kind, Cluster = request.Name, Checks = Checks }, AddSteps);
     }
@@ -61,6 +63,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
         {
             Witness = request.Witness is null ? null : new(Fleet.Hosts[^1].Name, Fleet.Hosts[^1].Survey.Address),
             Backup = backup,
+            VirtualAddress = request.VirtualAddress,
             IsRestored = request.FromBackup,
         };
         var document = new ConfigDocument(_blueprint.ToToml(), Folder.ConfigFile);
@@ -77,7 +80,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
         string Arguments(ClusterConfig config) => string.Join('\n',
         [
             config.Name, config.Postgres.Database, config.Postgres.BinDirectory, config.Postgres.User, .. config.Postgres.AllowFrom,
-            request.BackupRepository is null ? "" : config.Backup.Repository,
+            request.BackupRepository is null ? "" : config.Backup.Repository, config.VirtualAddress.Ip,
             .. HostRoles.All(config).Select(host => $"{host.Kind} {host.Name} {host.Address}").Order(StringComparer.Ordinal),
         ]);
     }

@@ -6,6 +6,8 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
 {
     public string? Witness { get; init; }
 
+    public string? VirtualAddress { get; init; }
+
     public int? PostgresVersion { get; init; }
 
     public bool Adopt { get; init; }
@@ -37,6 +39,11 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
         if (AllowFrom.FirstOrDefault(network => HostPort.NetworkOf(network) is null) is { } wrong)
         {
             return $"'{wrong}' is not an address or a network; expected, for example, 10.0.0.0/24";
+        }
+
+        if (VirtualAddress is not null && VirtualAddressConfig.Normalize(VirtualAddress) is null)
+        {
+            return $"'{VirtualAddress}' is not a valid virtual address; expected an IP address without a prefix length, such as 10.0.0.10";
         }
 
         if (Nodes.Count < (Witness is null ? 3 : 2))

@@ -23,6 +23,8 @@ internal sealed record ClusterBlueprint(
 
     public WitnessConfig? Witness { get; init; }
 
+    public string? VirtualAddress { get; init; }
+
     /// <summary>The options of [backup], with their values in the syntax of TOML.</summary>
     public IReadOnlyDictionary<string, string> Backup { get; init; } = new Dictionary<string, string>();
 
@@ -47,6 +49,7 @@ internal sealed record ClusterBlueprint(
             .Concat(witnesses).Select(address => EtcdPlacement.Origin(EtcdPlacement.UrlOf(address)));
         var tables = string.Concat(Nodes.Select(node => node.ToToml() + PoolerBeside(node.Name, node.Address)))
             + (Witness is null ? "" : WitnessTable(Witness))
+            + (VirtualAddress is null ? "" : $"\n[virtual_address]\nip = {TomlText.Quote(VirtualAddress)}\n")
             + (Backup.Count == 0 ? "" : $"\n[backup]\n{string.Concat(Backup.Select(option => $"{option.Key} = {option.Value}\n"))}");
         var servers = IsAdopted
             ? $"""

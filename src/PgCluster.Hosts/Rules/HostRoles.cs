@@ -7,6 +7,7 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
 {
     public const string AgentUnit = "pgcluster-supervise.service";
     public const string ObserverUnit = "pgcluster-observe.service";
+    public const string AddressUnit = "pgcluster-address.socket";
     public const string EtcdUnit = "etcd.service";
     public const string PoolerUnit = "pgbouncer.service";
 
@@ -27,6 +28,8 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
 
     public bool RunsEtcd => EtcdMembers.ContainsKey(Name);
 
+    public bool MayHoldAddress => Config.VirtualAddress.IsEnabled && Node is not null && Pooler is not null;
+
     public IReadOnlyList<string> Daemons =>
     [
         .. If(Pooler is not null, $"pgcluster-proxy@{Pooler?.Name}.service"), .. If(Node is not null, AgentUnit),
@@ -34,7 +37,8 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
     ];
 
     /// <summary>The units to enable, in the order of their start.</summary>
-    public IReadOnlyList<string> Units => [.. If(RunsEtcd, EtcdUnit), .. If(Pooler is not null, PoolerUnit), .. Daemons];
+    public IReadOnlyList<string> Units =>
+        [.. If(RunsEtcd, EtcdUnit), .. If(Pooler is not null, PoolerUnit), .. If(MayHoldAddress, AddressUnit), .. Daemons];
 
     /// <summary>The packages besides PostgreSQL and PgCluster.</summary>
     public IReadOnlyList<string> Packages =>

@@ -85,6 +85,14 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     /// <summary>The content of the stanza's archive.info; empty when it cannot be read.</summary>
     public byte[] StanzaInfo => Convert.FromBase64String(Value("stanza_info") ?? "");
 
+    /// <summary>The host's own addresses with their prefix lengths. They are surveyed only for a virtual address.</summary>
+    public IEnumerable<string> Networks => _values["network"];
+
+    public bool HasVirtualAddressConfigured => Value("virtual_address") is not null;
+
+    /// <summary>The hardware address that answers for a new virtual address; null for none.</summary>
+    public string? VirtualAddressOwner => Value("virtual_address_owner");
+
     public bool RestrictsEtcdPeers => Value("peers") is not null;
 
     /// <summary>The content of a certificate file below /etc/pgcluster, such as tls/ca.pem; empty when it does not exist.</summary>

@@ -64,7 +64,7 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
 
     /// <param name="paths">Files and folders that may have content.</param>
     public static string SurveyOf(ClusterConfig config, IEnumerable<string> paths) =>
-        HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths])
+        HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths]) + HostScripts.SurveyAddress(config.VirtualAddress.Ip)
         + (config.Backup is { IsDirectory: true } backup
             ? HostScripts.SurveyRepository(backup.Repository, backup.Stanza.Length > 0 ? backup.Stanza : config.Name)
             : "");
@@ -77,7 +77,8 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
         Hosts.AddRange(hosts.OrderBy(host => host.Survey.Servers.Any(server => server.IsPrimary)));
         return hosts.Length == 0
             ? throw new PgClusterException(Reason.InvalidArgument, "no host is left to work on; exclude fewer hosts")
-            : hosts.Select(ObstacleOf).OfType<PreflightCheck>();
+            : hosts.Select(ObstacleOf).OfType<PreflightCheck>().ToList() is [_, ..] obstacles ? obstacles
+            : AddressChecks.Run(folder.Config, [.. Nodes.Select(node => node.Survey)]);
     }
 
     /// <summary>True if the host has this cluster's CA, and a certificate with its name.</summary>

@@ -103,6 +103,23 @@ internal static class HostScripts
 
         """;
 
+    /// <summary>
+    /// The further lines about a virtual address; empty for none. Only a new address is probed, and only on the local link. A host that
+    /// drops the connection still answers ARP or neighbor discovery.
+    /// </summary>
+    public static string SurveyAddress(string ip) => ip.Length == 0 ? "" : $$"""
+        set -- {{Quote(ip)}}
+        ip -o address | awk '!/ dynamic / || $4 !~ /\/(32|128)$/ { print "network=" $4 }'
+        if pgcluster config show --config-file {{HostTexts.ConfigFile}} 2>/dev/null | grep -q "^ip = \"$1\""; then
+            echo virtual_address=configured
+        elif ip route get "$1" 2>/dev/null | head -n 1 | grep -qv ' via '; then
+            ip neighbour flush to "$1"
+            timeout 2 bash -c ': >"/dev/tcp/$0/{{ClusterBlueprint.PoolerPort}}"' "$1" 2>/dev/null || true
+            ip neighbour show to "$1" | sed -n 's/.* lladdr \([^ ]*\).*/virtual_address_owner=\1/p'
+        fi
+
+        """;
+
     public static string InstallPackage(PackageFile package) => $"""
         {Upload(package)}
         dpkg --force-confold --configure --pending || true

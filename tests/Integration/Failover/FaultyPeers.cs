@@ -27,6 +27,8 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
     public IBackupAgent Backups(string name) => inner.Backups(name);
 
+    public IAddressAgent Address(string name) => inner.Address(name);
+
     public IUpgradeAgent Upgrades(string name) => inner.Upgrades(name);
 
     public IPoolerAgent Pooler(string name, string keeper) => new Keeper(inner.Pooler(name, keeper), this);

@@ -1,5 +1,6 @@
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Node;
@@ -8,6 +9,7 @@ using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;
+using PgCluster.Tests.Simulation.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation.Cluster;
 
@@ -40,6 +42,9 @@ internal sealed class Agent
             Config.Node(node.Name), new ClusterMembership(Config, Members.From([])), server, server, store, peers, consensus, node.Guard,
             time, new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name);
         Operations = new(scope);
+        Address = Config.VirtualAddress.IsEnabled
+            ? VirtualAddressFeature.Attach(Supervisor, new AddressPort(Process, node, cluster.Address), node.Pooler?.ConsoleFor(Process))
+            : null;
         Keeper = node.Pooler is { } site ? new(Process, Config, site.Settings, site.ConsoleFor(Process)) : null;
         _drain = new(node.Name, scope, new ProcessLogger<DrainOnStop>(Process));
         var schedule = new ScheduleLoop(scope, node.Name, Operations, new ProcessLogger<ScheduleLoop>(Process));
@@ -64,6 +69,8 @@ internal sealed class Agent
     public OperationHost Operations { get; }
 
     public SimulatedKeeper? Keeper { get; }
+
+    public IAddressAgent? Address { get; }
 
     public async Task PrepareAsync()
     {
@@ -127,6 +134,7 @@ internal sealed class Agent
             await _drain.RunAsync(Why, serverStops: true, default);
         }
 
+        await (hostShutsDown ? Supervisor.Shutdown.LeaveAsync(default) : Task.CompletedTask);
         await StopAsync();
         try
         {

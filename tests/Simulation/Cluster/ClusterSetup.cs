@@ -37,11 +37,12 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     public static ClusterSetup Shipped(int nodes = 3) =>
         new(NewClusterDefaults.ApplyTo(Of(nodes, new()).Config, _ => false), "", false, 0) { IsNewCluster = true };
 
-    /// <summary>Even seeds have the settings of a new cluster.</summary>
+    /// <summary>Even seeds have the settings of a new cluster. Every third seed has a virtual address.</summary>
     public static ClusterSetup Choose(long seed, Dice dice)
     {
         var setup = seed % 2 == 0 ? Shipped(dice.Pick(2, 3, 3, 3, 3, 3, 3, 3, 4, 5)) : ChooseSettings(dice);
         setup = (dice.Chance(0.4) ? setup.WithBackups() : setup) with { Drift = dice.Chance(0.5) ? 0.02 : 0 };
+        setup = seed % 3 == 0 ? setup.WithVirtualAddress() : setup;
         return seed % 2 != 0 && dice.Chance(0.2) ? setup.With(dice.Pick(setup.Config.Nodes).Name, config => Edit(config, dice)) : setup;
     }
 
@@ -101,6 +102,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         this with { Overrides = Overrides.Add(node, edit(Config)) };
 
     public ClusterSetup WithPoolerOnEveryNode() => this with { Config = Config with { Poolers = [.. Config.Nodes.Select(PoolerOn)] } };
+
+    public ClusterSetup WithVirtualAddress() => this with { Config = Config with { VirtualAddress = new() { Ip = "10.0.0.10" } } };
 
     public ClusterSetup WithBackups() => this with
     {

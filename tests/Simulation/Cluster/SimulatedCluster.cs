@@ -4,6 +4,7 @@ using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Oracles;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;
+using PgCluster.Tests.Simulation.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation.Cluster;
 
@@ -55,6 +56,8 @@ internal sealed class SimulatedCluster
 
     public Repository Repository { get; }
 
+    public AddressSegment Address => field ??= new(this);
+
     /// <summary>True from a loss of data on a disk or in etcd until the cluster is healthy again.</summary>
     public bool HasLostState { get; set; }
 
@@ -94,7 +97,7 @@ internal sealed class SimulatedCluster
         : null;
 
     /// <summary>The same, or a standby that does not stream from its upstream, or a server without the cluster's settings.</summary>
-    public string? FindDamage(TimeSpan since) => FindOutage(since)
+    public string? FindDamage(TimeSpan since) => FindOutage(since) ?? AddressOracle.FindOutage(this, since)
         ?? FindStrandedStandbys().Select(n => $"{n.Name} does not stream from {UpstreamOf(n)}").FirstOrDefault()
         ?? (SettingsRecord.Read(Etcd.Get(StoreKeys.Settings))?.Current.Number is { } accepted
             && Nodes.FirstOrDefault(n => n.Server.Postmaster!.Configuration.Managed.Revision != accepted) is { } other

@@ -3,6 +3,7 @@ using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Features.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation.Cluster;
 
@@ -32,6 +33,8 @@ internal sealed class SimulatedPeers(SimulatedProcess caller, SimulatedCluster c
     public IBackupAgent Backups(string name) => Connect<IBackupAgent>(name, a => a.Supervisor.Backups, Reason.AgentUnreachable);
 
     public IUpgradeAgent Upgrades(string name) => Connect<IUpgradeAgent>(name, a => a.Supervisor.Upgrades, Reason.AgentUnreachable);
+
+    public IAddressAgent Address(string name) => Connect<IAddressAgent>(name, a => a.Address!, Reason.AgentUnreachable);
 
     public IDaemonControl Daemons(string keeper) => throw new NotSupportedException();
 

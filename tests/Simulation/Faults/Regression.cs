@@ -1,5 +1,6 @@
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
+using PgCluster.Tests.Simulation.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation.Faults;
 
@@ -53,6 +54,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         .. DowntimeScenarios.All,
         .. SilenceScenarios.All,
         .. SafetyScenarios.All,
+        .. AddressScenarios.All,
         .. AdmissionScenarios.All,
         .. MajorUpgrades.Scenarios,
         .. ManualInterventions.Scenarios,

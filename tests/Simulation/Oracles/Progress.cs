@@ -1,4 +1,5 @@
 using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation.Oracles;
 
@@ -24,7 +25,8 @@ internal sealed class Progress(SimulatedCluster cluster, IReadOnlyList<Node> fau
         cluster.Primary is not { } primary ? "there is no primary"
         : cluster.Ledger.LatestAt < since ? "no commit is acknowledged"
         : cluster.Nodes.Except(faulty).Where(n => n.Pooler?.LastServed < since && cluster.World.Network.Connects(n.Host, primary.Host))
-            .Select(n => $"no commit passes the pooler on {n.Name}").FirstOrDefault();
+            .Select(n => $"no commit passes the pooler on {n.Name}").FirstOrDefault()
+            ?? (cluster.Nodes.Except(faulty).Any(n => n.Pooler?.LastServed >= since) ? AddressOracle.FindOutage(cluster, since) : null);
 
     /// <summary>A primary that ignores reloads keeps waiting for a synchronous standby that it cannot reach.</summary>
     private bool CannotReplaceStandby() => cluster.Primary is { Server.HasConfigurationError: true } primary

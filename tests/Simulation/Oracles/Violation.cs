@@ -10,6 +10,7 @@ internal static class Violation
     public const string UncoveredCommit = "uncovered commit";
     public const string UnprotectedCommit = "unprotected commit";
     public const string NeedlessStop = "needless stop";
+    public const string SharedAddress = "shared address";
     public const string Downtime = "downtime";
     public const string NoProgress = "no progress";
     public const string NoRecovery = "no recovery";

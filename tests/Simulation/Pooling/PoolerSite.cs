@@ -26,9 +26,14 @@ internal sealed class PoolerSite(Server local, ClusterConfig config, PoolerConfi
 
     public void Boot()
     {
+        StartPooler();
+        StartProxy(local.Host.Spawn("proxy"));
+    }
+
+    public void StartPooler()
+    {
         var pooler = _pooler = new(local.Host.Spawn("pooler"), local.At, () => _file);
         pooler.Process.Serve(() => WriteAsync(pooler));
-        StartProxy(local.Host.Spawn("proxy"));
     }
 
     public SimulatedConsole ConsoleFor(SimulatedProcess caller) => new(caller, () => Pooler);

@@ -31,6 +31,11 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     [ValidateNotNullOrEmpty]
     public string? Witness { get; set; }
 
+    /// <summary>An unused IPv4 or IPv6 address in the nodes' network, through which all clients reach a working pooler.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? VirtualAddress { get; set; }
+
     /// <summary>Enables encrypted backups: to a directory that is mounted on all nodes, or to <c>s3://BUCKET/PREFIX</c>.</summary>
     [Parameter(ParameterSetName = "New")]
     [ValidateNotNullOrEmpty]
@@ -114,7 +119,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
         var request = new ClusterSetupRequest(Name, Node, AllowFrom, Database ?? Name)
         {
             PostgresVersion = PostgresVersion, Adopt = Adopt, Witness = Witness, BackupRepository = BackupRepository,
-            BackupOptions = _backup, FromBackup = FromBackup,
+            BackupOptions = _backup, FromBackup = FromBackup, VirtualAddress = VirtualAddress,
         };
         var setup = new ClusterSetup(new(_folder, HostPackages.Choose(_package), Reason, Caller.Name), request, TimeProvider.System);
         await setup.PlanAsync(cancellationToken);

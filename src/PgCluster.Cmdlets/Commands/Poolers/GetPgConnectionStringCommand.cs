@@ -36,7 +36,7 @@ public sealed class GetPgConnectionStringCommand : ClusterCmdlet
     [Parameter]
     public SwitchParameter ReadOnly { get; set; }
 
-    /// <summary>The poolers to list, in this order. The default is all. Name the pooler on the application's host, if it has one.</summary>
+    /// <summary>The poolers to list, in this order. The default is the virtual address, or else all poolers.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string[]? Pooler { get; set; }

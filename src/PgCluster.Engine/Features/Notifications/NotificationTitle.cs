@@ -56,6 +56,7 @@ internal static class NotificationTitle
         ("advice", _) => $"Primary {e.OldPrimary} is down and automatic failover is off: an operator must act",
         (OperationKinds.Rejoin, OperationOutcome.Succeeded) => $"{e.Node} rejoined the cluster as a standby",
         (OperationKinds.Rejoin, _) => $"{e.Node} cannot rejoin the cluster: an operator must act",
+        (OperationKinds.MoveAddress, _) => $"The virtual address moved to {e.Node}",
         (OperationKinds.Synchronous, _) => $"The synchronous standbys of {e.Node} changed",
         (_, OperationOutcome.Succeeded) => $"{NameOf(e)} succeeded",
         (_, OperationOutcome.RolledBack) => $"{NameOf(e)} failed and was rolled back",

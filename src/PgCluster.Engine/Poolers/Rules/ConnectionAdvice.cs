@@ -46,12 +46,12 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
                 + "Use prepare_threshold=None with psycopg, or your driver's equivalent.");
         }
 
-        if (driver != ClientDriver.Libpq && config.Poolers is not [{ Node: "" }])
+        if (driver != ClientDriver.Libpq && !config.VirtualAddress.IsEnabled && config.Poolers is not [{ Node: "" }])
         {
             warnings.Add(
                 $"{(driver == ClientDriver.Jdbc ? "JDBC" : "Npgsql")} cannot tell a lost pooler host from a slow statement, "
-                + "so its clients can hang for 15 minutes or more. Install a pooler on the application's host with "
-                + "Add-PgClusterNode NAME -Install -PoolerOnly, and select it with -Pooler. If all statements are short, "
+                + "so its clients can hang for 15 minutes or more. Set virtual_address.ip, or install a pooler on the application's "
+                + "host with Add-PgClusterNode NAME -Install -PoolerOnly, and select it with -Pooler. If all statements are short, "
                 + $"set {(driver == ClientDriver.Jdbc ? "socketTimeout" : "Command Timeout")} instead.");
         }
 
@@ -64,6 +64,7 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
     /// <exception cref="PgClusterException"><see cref="Reason.PoolerNotFound"/>.</exception>
     public static ClusterConfig Select(ClusterConfig config, IEnumerable<string> poolers) => config with
     {
+        VirtualAddress = new(),
         Poolers =
         [
             .. poolers.Select(name => config.Poolers.FirstOrDefault(p => p.Name.Equals(name, StringComparison.OrdinalIgnoreCase))

@@ -1,0 +1,74 @@
+using System.ComponentModel;
+using System.Net;
+
+namespace PgCluster.Adapters.VirtualAddress;
+
+/// <summary>
+/// Executes the agent's requests that need network capabilities. It reads the address from its own configuration, so its caller can
+/// change no other. A request is one line: the address, a verb, and its arguments. A response is one line too.
+/// </summary>
+internal sealed class AddressHelper
+{
+    public const string Unit = "pgcluster-address.socket";
+    public const string SocketPath = "/run/pgcluster-address.socket";
+
+    /// <summary>The responses that are no error message.</summary>
+    public const string Done = "done", Absent = "absent";
+
+    private readonly IPEndPoint _endPoint;
+    private readonly KernelAddress _address;
+
+    public AddressHelper(ClusterConfig config)
+    {
+        _endPoint = EndPointOf(config);
+        _address = new(_endPoint.Address, isRouted: config.VirtualAddress.Callback.Count > 0);
+    }
+
+    public static IPEndPoint EndPointOf(ClusterConfig config) => IPEndPoint.Parse(VirtualAddressConfig.EndPointOf(config)?.ToString()
+        ?? throw new PgClusterException(Reason.InvalidConfiguration, "virtual_address.ip is not set"));
+
+    public string Execute(string request)
+    {
+        try
+        {
+            return request.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [var address, var verb, .. var arguments]
+                && address == _endPoint.ToString()
+                ? Execute(verb, arguments)
+                : $"the configuration file has the virtual address {_endPoint}; reload the agent";
+        }
+        catch (Exception e) when (e is Win32Exception or PgClusterException or FormatException)
+        {
+            return e is Win32Exception ? $"the kernel has refused a request for {_endPoint.Address}: {e.Message}" : e.Message;
+        }
+    }
+
+    private string Execute(string verb, string[] arguments)
+    {
+        switch (verb)
+        {
+            case "check":
+                _address.FindDevice();
+                return HasCapabilities() ? Done : "the address helper lacks CAP_NET_ADMIN or CAP_NET_RAW";
+            case "hold":
+                _address.Hold();
+                return Done;
+            case "release":
+                return _address.Release() ? Done : Absent;
+            case "close":
+                new TcpSockets(_endPoint).Close();
+                return Done;
+            case "reset":
+                ConnectionReset.Send(_endPoint, arguments.Select(IPEndPoint.Parse).Where(c => c.AddressFamily == _endPoint.AddressFamily));
+                return Done;
+            default:
+                return $"the address helper has no request '{verb}'";
+        }
+    }
+
+    private static bool HasCapabilities()
+    {
+        const long AdminAndRaw = (1 << 12) | (1 << 13);
+        var effective = File.ReadLines("/proc/self/status").First(line => line.StartsWith("CapEff:", StringComparison.Ordinal));
+        return (Convert.ToInt64(effective.Split('\t')[1], 16) & AdminAndRaw) == AdminAndRaw;
+    }
+}

@@ -1,0 +1,105 @@
+using System.ComponentModel;
+using System.Net;
+using System.Net.NetworkInformation;
+using System.Net.Sockets;
+using PgCluster.Adapters.Certificates;
+using PgCluster.Engine.Features.VirtualAddress;
+
+namespace PgCluster.Adapters.VirtualAddress;
+
+/// <summary>The virtual address on a Linux host.</summary>
+/// <param name="pooler">The pooler of this node; null for none.</param>
+internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IClusterPeers peers, TimeProvider time)
+    : IAddressHost, IDisposable
+{
+    private static readonly TimeSpan HelperCheckInterval = TimeSpan.FromSeconds(5);
+
+    private readonly IPEndPoint _endPoint = AddressHelper.EndPointOf(config);
+    private readonly HelperConnection _helper = new(config, time);
+    private long? _checkedAt;
+
+    private string Ip => config.VirtualAddress.Ip;
+
+    public async Task CheckAsync(CancellationToken cancellationToken)
+    {
+        if (!Read(sockets => sockets.HasListener))
+        {
+            throw new PgClusterException(Reason.PoolerUnreachable, $"its pooler would not listen at {_endPoint}; it needs listen_addr = *");
+        }
+
+        if (config.VirtualAddress.Callback is [['/', ..] program, ..] && !File.Exists(program))
+        {
+            throw new PgClusterException(Reason.MissingProgram, $"its callback {program} does not exist");
+        }
+
+        if (_checkedAt is not { } at || time.GetElapsedTime(at) > HelperCheckInterval)
+        {
+            await _helper.RequestAsync("check", cancellationToken);
+            _checkedAt = time.GetTimestamp();
+        }
+    }
+
+    public Task HoldAsync(CancellationToken cancellationToken) => _helper.RequestAsync("hold", cancellationToken);
+
+    public async Task<bool> ReleaseAsync(CancellationToken cancellationToken) =>
+        IsAssigned() && await _helper.RequestAsync("release", cancellationToken);
+
+    public string[] ListClients() => Read(sockets => sockets.Clients.Select(c => c.ToString()).Order(StringComparer.Ordinal).ToArray());
+
+    public Task CloseClientsAsync(CancellationToken cancellationToken) =>
+        ListClients() is [] ? Task.CompletedTask : _helper.RequestAsync("close", cancellationToken);
+
+    public Task ResetAsync(IReadOnlyCollection<string> clients, CancellationToken cancellationToken) => _helper.RequestAsync(
+        $"reset {string.Join(' ', clients.Select(text => IPEndPoint.TryParse(text, out var client) ? client : null))}", cancellationToken);
+
+    public async Task<bool> AnswersAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            using var socket = await KnownHost.Of(Ip).ConnectAsync(_endPoint.Port, cancellationToken);
+            return true;
+        }
+        catch (SocketException e)
+        {
+            // A cloud's router may refuse the connection for an address that no host has.
+            return e.SocketErrorCode == SocketError.ConnectionRefused && config.VirtualAddress.Callback.Count == 0;
+        }
+    }
+
+    public Task RunCallbackAsync(bool holds, CancellationToken cancellationToken)
+    {
+        string[] words = [.. config.VirtualAddress.Callback, holds ? "on_acquire" : "on_release", Ip, config.Name];
+        return ProgramRunner.RunCheckedAsync(
+            new(words[0], words[1..]) { MayLeaveChildren = true }, Reason.InvalidConfiguration, config.Roles.HookTimeout, time,
+            cancellationToken);
+    }
+
+    public async Task<string?> TryAsClientAsync(CancellationToken cancellationToken)
+    {
+        if (!await peers.PostgresAnswersAsync(Ip, _endPoint.Port, cancellationToken))
+        {
+            return $"no pooler responds at the virtual address {_endPoint}";
+        }
+
+        return pooler is not null && await new ServedCertificates(config.Postgres.ConnectTimeout, time)
+            .LacksNameAsync(new(pooler.Host, pooler.Port), Ip, cancellationToken)
+            ? $"the pooler's certificate is not valid for the virtual address {Ip}"
+            : null;
+    }
+
+    public void Dispose() => _helper.Dispose();
+
+    private bool IsAssigned() => IPGlobalProperties.GetIPGlobalProperties().GetUnicastAddresses().Any(own => own.Address.Equals(_endPoint.Address));
+
+    private T Read<T>(Func<TcpSockets, T> read)
+    {
+        try
+        {
+            return read(new(_endPoint));
+        }
+        catch (Win32Exception e)
+        {
+            throw new PgClusterException(Reason.NotSupportedHere, $"its kernel does not list TCP sockets (module tcp_diag): {e.Message}", e);
+        }
+    }
+}

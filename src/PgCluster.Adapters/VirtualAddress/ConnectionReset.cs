@@ -1,0 +1,52 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+
+namespace PgCluster.Adapters.VirtualAddress;
+
+/// <summary>
+/// Resets connections that clients have to a former holder. An acknowledgement with a wrong sequence number makes a client state the right
+/// one. This host's kernel does not know that connection, and answers with a valid reset. A connection that it knows is unaffected.
+/// </summary>
+internal static class ConnectionReset
+{
+    private const byte HeaderLength = 20;
+    private const byte Acknowledgement = 0x10;
+
+    public static void Send(IPEndPoint server, IEnumerable<IPEndPoint> clients)
+    {
+        // One socket for each host, because the packets for an unreachable host would fill the buffer.
+        foreach (var host in clients.GroupBy(client => client.Address))
+        {
+            using var socket = new Socket(server.AddressFamily, SocketType.Raw, ProtocolType.Tcp) { Blocking = false };
+            try
+            {
+                socket.Bind(new IPEndPoint(server.Address, 0));
+                foreach (var client in host.Shuffle())
+                {
+                    socket.SendTo(Segment(server, client), new IPEndPoint(host.Key, 0));
+                }
+            }
+            catch (SocketException)
+            {
+                // The caller repeats the reset, and the order is then another.
+            }
+        }
+    }
+
+    private static byte[] Segment(IPEndPoint from, IPEndPoint to)
+    {
+        byte[] segment =
+        [
+            .. Word(from.Port), .. Word(to.Port), .. RandomNumberGenerator.GetBytes(8), (HeaderLength / 4) << 4, Acknowledgement,
+            .. Word(ushort.MaxValue), 0, 0, 0, 0,
+        ];
+
+        // The pseudo-headers of IPv4 and IPv6 have the same sum.
+        byte[] summed = [.. from.Address.GetAddressBytes(), .. to.Address.GetAddressBytes(), 0, 6, 0, HeaderLength, .. segment];
+        Word(~(summed.Chunk(2).Sum(word => (word[0] << 8) | word[1]) % ushort.MaxValue)).CopyTo(segment, 16);
+        return segment;
+    }
+
+    private static byte[] Word(int value) => [(byte)(value >> 8), (byte)value];
+}

@@ -1,0 +1,37 @@
+using Grpc.Core;
+using PgCluster.Adapters.PgBouncer;
+using PgCluster.Adapters.VirtualAddress;
+using PgCluster.Agent.Services;
+using PgCluster.Engine.Features.VirtualAddress;
+using PgCluster.Engine.Node;
+using PgCluster.Protos.V1;
+
+namespace PgCluster.Agent.VirtualAddress;
+
+/// <summary>Connects an agent to the virtual address of its host, and serves its part to the other agents.</summary>
+internal sealed class AddressAgentService : AddressAgent.AddressAgentBase, IAsyncDisposable
+{
+    private readonly AddressHost _host;
+    private readonly PgBouncerConsole? _console;
+    private readonly IAddressAgent _agent;
+
+    public AddressAgentService(AgentLoop agent, string node, IClusterPeers peers, TimeProvider time)
+    {
+        var pooler = agent.Config.Poolers.FirstOrDefault(one => one.Node == node);
+        _host = new(agent.Config, pooler, peers, time);
+        _console = pooler is null ? null : ControlledPooler.OpenConsole(pooler, time, ControlledPooler.TemplateOf(agent.Config, pooler));
+        _agent = VirtualAddressFeature.Attach(agent, _host, _console);
+    }
+
+    public override async Task<AddressDocument> Exchange(AddressDocument request, ServerCallContext context) =>
+        new() { Json = (await _agent.ExchangeAsync(GrpcAddressAgent.Read(request), context.CancellationToken)).ToJson() };
+
+    public override async Task<TryAddressResponse> TryAsClient(TryAddressRequest request, ServerCallContext context) =>
+        new() { Problem = await _agent.TryAsClientAsync(context.CancellationToken) ?? "" };
+
+    public async ValueTask DisposeAsync()
+    {
+        _host.Dispose();
+        await (_console?.DisposeAsync() ?? default);
+    }
+}

@@ -1,0 +1,56 @@
+using System.Net;
+
+namespace PgCluster.Engine.Configuration;
+
+/// <summary>The address through which clients reach the pooler of one node at a time.</summary>
+internal sealed record VirtualAddressConfig
+{
+    private static readonly ConfigKind<string> UnicastAddress = new TextKind<string>(
+        "IP address", "an IPv4 or IPv6 address of a host, without a prefix length or a port",
+        (text, _) => (text.Length == 0 ? "" : Normalize(text)) is { } ip ? new(ip) : null, text => text);
+
+    /// <summary>Empty for none.</summary>
+    public string Ip { get; init; } = "";
+
+    public ConfigList<string> Callback { get; init; } = [];
+
+    public bool IsEnabled => Ip.Length > 0;
+
+    /// <summary>The address with the poolers' port; null if the cluster has none.</summary>
+    public static HostPort? EndPointOf(ClusterConfig config) =>
+        config.VirtualAddress.IsEnabled && PortsOf(config) is [var port, ..] ? new(config.VirtualAddress.Ip, port) : null;
+
+    /// <summary>The canonical form; null for anything but an address that can move between hosts.</summary>
+    public static string? Normalize(string text) => IPAddress.TryParse(text, out var address)
+        && (text.Contains(':', StringComparison.Ordinal)
+            ? text.All(c => char.IsAsciiHexDigit(c) || c == ':') && address.GetAddressBytes()[0] is > 0 and < 0xfe
+            : text == address.ToString() && address.GetAddressBytes()[0] is > 0 and not 127 and < 224)
+            ? address.ToString()
+            : null;
+
+    public static TableSection<VirtualAddressConfig> Section() => new("virtual_address",
+        "One address for all clients. It belongs to a node whose pooler works.",
+        c => c.VirtualAddress, (c, s) => c with { VirtualAddress = s })
+    {
+        { "ip", UnicastAddress, a => a.Ip, (a, v) => a with { Ip = v }, "An unused address in the nodes' network. Empty for none." },
+        { "callback", ConfigKinds.CommandLine, a => a.Callback, (a, v) => a with { Callback = v },
+            "Program and arguments that an agent runs when its node acquires or releases the address. The event, the address and the "
+            + "cluster name are appended." },
+    };
+
+    internal IEnumerable<ConfigViolation> Check(ClusterConfig config) =>
+        FindError(config) is { } error ? [new(["virtual_address.ip"], $"virtual_address.ip {error}")] : [];
+
+    private static int[] PortsOf(ClusterConfig config) =>
+        [.. config.Poolers.Where(pooler => pooler.Node.Length > 0).Select(pooler => pooler.Port).Distinct()];
+
+    private string? FindError(ClusterConfig config) => config switch
+    {
+        _ when !IsEnabled => Callback.Count == 0 ? null : "is required with virtual_address.callback",
+        _ when !config.Manager.Has(ManagerCapability.ServerControl) => "requires cluster.manager = \"native\"",
+        _ when PortsOf(config).Length != 1 => "requires poolers on the nodes, all with the same port",
+        _ when config.Nodes.Select(n => n.Host).Concat(config.Witnesses.Select(w => w.Host)).Concat(config.Poolers.Select(p => p.Host))
+            .Any(host => Normalize(host) == Ip) => "is the address of a host; choose an unused address",
+        _ => null,
+    };
+}

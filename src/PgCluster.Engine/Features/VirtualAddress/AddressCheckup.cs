@@ -1,0 +1,61 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>Checks that one node has the virtual address, that it works from every node, and that the others could take it.</summary>
+internal static class AddressCheckup
+{
+    public const string Name = "VirtualAddress";
+
+    public static string[] HoldersIn(ClusterView view) =>
+        [.. view.Nodes.Where(node => node.Report?.VirtualAddress?.Holds == true).Select(node => node.Name)];
+
+    public static async Task<IEnumerable<PreflightCheck>> RunAsync(ClusterScope cluster, ClusterView view, CancellationToken token)
+    {
+        var (ip, holders) = (cluster.Config.VirtualAddress.Ip, HoldersIn(view));
+        var nodes = view.Nodes.Where(node => node.Report is not null && cluster.Config.Poolers.Any(pooler => pooler.Node == node.Name));
+        PreflightCheck?[] problems =
+        [
+            holders switch
+            {
+                [_] => null,
+                [] => Problem(CheckStatus.Failed, $"no node reports that it has the virtual address {ip}",
+                    "start the agents and poolers, and make sure that no other host uses the address"),
+                _ => Problem(CheckStatus.Failed, $"{string.Join(" and ", holders)} each have the virtual address {ip}",
+                    "restore the network between their agents"),
+            },
+            .. await Task.WhenAll(nodes.Select(async node => Inspect(node) ?? (holders is [_] ? await TryAsync(cluster, node, token) : null))),
+        ];
+        return problems.Any(problem => problem is not null)
+            ? problems.OfType<PreflightCheck>()
+            : [new(Name, CheckStatus.Passed, $"{holders[0]} has the virtual address {ip}, and its pooler responds there")];
+    }
+
+    private static PreflightCheck? Inspect(NodeObservation node) => node.Report!.VirtualAddress switch
+    {
+        null => Problem(CheckStatus.Failed, $"the agent of {node.Name} has no virtual address in its configuration",
+            "run Update-PgCluster", node.Name),
+        { Fault: { } fault } => Problem(CheckStatus.Failed, $"{node.Name} cannot serve the virtual address: {fault}",
+            $"correct that on {node.Name}, or run Update-PgCluster", node.Name),
+        _ => null,
+    };
+
+    private static async Task<PreflightCheck?> TryAsync(ClusterScope cluster, NodeObservation node, CancellationToken token)
+    {
+        using var limit = new TimeLimit(cluster.Config.Postgres.ConnectTimeout * 3, cluster.Time, token);
+        try
+        {
+            return await cluster.Peers.Address(node.Name).TryAsClientAsync(limit.Token) is { } why
+                ? Problem(CheckStatus.Failed, $"on {node.Name}, {why}",
+                    "run Update-PgCluster, and check the firewalls; most clouds need virtual_address.callback", node.Name)
+                : null;
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !token.IsCancellationRequested)
+        {
+            return Problem(CheckStatus.Warning, $"{node.Name} could not try the virtual address: {e.Message}", "check the agent log", node.Name);
+        }
+    }
+
+    private static PreflightCheck Problem(CheckStatus status, string evidence, string remedy, string? node = null) =>
+        new(Name, status, evidence, remedy, Reason.PoolerUnreachable) { Node = node };
+}

@@ -1,0 +1,229 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>
+/// One agent's part in the virtual address. The holder keeps it while a majority of the agents, or etcd, confirms its appointment. The
+/// others replace a holder that is silent. Two holders endanger no data, because every pooler points to the primary.
+/// </summary>
+internal sealed class AddressKeeper : IAddressAgent
+{
+    private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(3);
+
+    private readonly NodeContext _node;
+    private readonly IAddressHost _host;
+    private readonly AddressPeers _peers;
+    private readonly AddressStore _store;
+    private readonly Lock _sync = new();
+    private volatile Tenure _tenure;
+    private volatile TaskCompletionSource _wake = new();
+    private volatile bool _isLeaving;
+    private AddressTiming _timing;
+
+    public AddressKeeper(NodeContext node, IAddressHost host, IPoolerConsole? console)
+    {
+        (_node, _host, _peers, _store) = (node, host, new(node, Receive), new(node, Learn));
+        (Local, Fitness) = (new(node, host), new(node, host, console, IsPrimaryAsync));
+        (_tenure, _timing) = (new(null, Now), AddressTiming.Of(node.Config, SilenceRecord.Empty, default));
+    }
+
+    public LocalAddress Local { get; }
+
+    public PoolerFitness Fitness { get; }
+
+    public AddressStatus Status => new(Self)
+    {
+        Holds = Local.IsHeld,
+        IsPrimary = _node.Status is { Role: NodeRole.Primary, State: NodeState.Running },
+        IsDrained = _node.SuspendedNodes.GetValueOrDefault(Self)?.HandsOver == true,
+        LacksPrimary = Fitness.LacksPrimary,
+        Fault = _isLeaving ? "it is shutting down" : Fitness.Fault ?? Local.Fault,
+    };
+
+    private string Self => _node.Self.Name;
+
+    private long Now => _node.Time.GetTimestamp();
+
+    public Task<AddressMessage> ExchangeAsync(AddressMessage message, CancellationToken cancellationToken)
+    {
+        Receive(message);
+        return Task.FromResult(Describe(withClients: !Local.IsHeld));
+    }
+
+    public Task<string?> TryAsClientAsync(CancellationToken cancellationToken) => _host.TryAsClientAsync(cancellationToken);
+
+    public void Observe(ClusterState state)
+    {
+        _timing = AddressTiming.Of(_node.Config, state.Silences, _node.Time.GetUtcNow());
+        Learn(state.Read<AddressRecord>());
+    }
+
+    /// <summary>Runs until cancelled. The address stays for the next agent process.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var wake = _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            var tenure = _tenure;
+            var delay = tenure.Record?.Node == Self ? await HoldAsync(tenure, cancellationToken) : await WatchAsync(tenure, cancellationToken);
+            using var timer = _node.Time.CreateTimer(_ => wake.TrySetResult(), null, delay, Timeout.InfiniteTimeSpan);
+            await wake.Task.WaitAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>Passes the address on, and waits until its new holder has this host's last clients.</summary>
+    public async Task LeaveAsync(CancellationToken cancellationToken)
+    {
+        _isLeaving = true;
+        if (Local.IsHeld || Local.Clients is not null)
+        {
+            var began = Now;
+            await _node.Time.WaitWhileAsync(
+                () => (Local.IsHeld || !_tenure.WasActive) && Age(began) < LeaveTimeout, AddressTiming.Heartbeat, cancellationToken);
+            await Task.Delay(AddressTiming.Heartbeat, _node.Time, cancellationToken);
+        }
+    }
+
+    private async Task<TimeSpan> HoldAsync(Tenure tenure, CancellationToken cancellationToken)
+    {
+        var (record, reports) = (tenure.Record!, _store.Within(_timing.Timeout, tenure.Record));
+        if (IsConfirmed(record, _timing.Timeout) || reports is not null)
+        {
+            tenure.MissedHeartbeats = 0;
+            await Local.HoldAsync(record.Why, cancellationToken);
+        }
+        else if (++tenure.MissedHeartbeats * AddressTiming.Heartbeat > _timing.Timeout)
+        {
+            await Local.ReleaseAsync("neither a majority of the agents nor etcd responds", isReplaced: false, cancellationToken);
+        }
+
+        var isInContact = IsConfirmed(record, AddressTiming.Heartbeat * 2);
+        if (Local.IsHeld && (isInContact || _store.Within(AddressTiming.Heartbeat * 2, record) is not null))
+        {
+            tenure.NoteActivity(Now);
+        }
+
+        _peers.Send(Describe(withClients: true), _timing.Timeout, cancellationToken);
+        _ = _store.UpdateAsync(record, needsReports: !isInContact, _timing.Suspicion, cancellationToken);
+        var others = _peers.Within(_timing.Timeout).Select(peer => peer.Sender);
+        ConsiderHandover(tenure, others.UnionBy(isInContact ? [] : reports ?? [], other => other.Node), cancellationToken);
+        return AddressTiming.Heartbeat;
+    }
+
+    private bool IsConfirmed(AddressRecord record, TimeSpan age) =>
+        AddressRule.IsMajority(_peers.Within(age).Count(peer => !record.Supersedes(peer.Record)) + 1, _node.Config.Nodes.Count);
+
+    private void ConsiderHandover(Tenure tenure, IEnumerable<AddressStatus> others, CancellationToken cancellationToken)
+    {
+        if (AddressRule.Choose(others.Where(other => other.Node != Self)) is not { } best
+            || AddressRule.FindHandover(Status, best, _node.Config.Leader.Ttl + _timing.Timeout) is not var (why, after))
+        {
+            tenure.DoubtedAt = null;
+        }
+        else if (Age(tenure.DoubtedAt ??= Now) >= after || _isLeaving)
+        {
+            Appoint(tenure, best.Node, why, cancellationToken);
+        }
+    }
+
+    private async Task<TimeSpan> WatchAsync(Tenure tenure, CancellationToken cancellationToken)
+    {
+        var (record, silence) = (tenure.Record, Age(tenure.HeardAt));
+        await (record is null ? Task.CompletedTask : Local.ReleaseAsync(record.Why, isReplaced: true, cancellationToken));
+        var (isSuspect, peers) = (record is null || silence >= _timing.Suspicion, _peers.Within(_timing.Suspicion));
+        var needsStore = isSuspect && !AddressRule.IsMajority(peers.Length + 1, _node.Config.Nodes.Count);
+        _ = _store.UpdateAsync(record, needsStore, _timing.Suspicion / 2, cancellationToken);
+        if (!isSuspect)
+        {
+            tenure.DoubtedAt = null;
+            return _timing.Suspicion - silence + TimeSpan.FromMilliseconds(1);
+        }
+
+        _peers.Send(Describe(withClients: false), _timing.Timeout, cancellationToken);
+        _ = ProbeAsync(tenure, cancellationToken);
+        var isInStore = _store.Within(_timing.Suspicion, record)?.Any(report => report.Node == record?.Node && report.Fault is null);
+        if (!AddressRule.MayReplace(_node.Config.Nodes.Count, peers, isInStore, tenure.WasActive))
+        {
+            tenure.DoubtedAt = null;
+        }
+        else if (Age(tenure.DoubtedAt ??= Now) >= _timing.Suspicion && silence >= _timing.Timeout
+            && AddressRule.Choose(peers.Select(peer => peer.Sender).Append(Status).Where(node => node.Node != record?.Node)) is { } best)
+        {
+            Appoint(tenure, best.Node, record is null ? "no node had it" : $"{record.Node} did not respond", cancellationToken);
+        }
+
+        return silence < _timing.Timeout * 2 ? AddressTiming.Heartbeat / 2 : AddressTiming.Heartbeat;
+    }
+
+    /// <summary>The holder's kernel answers even while its agent restarts or is slow.</summary>
+    private async Task ProbeAsync(Tenure tenure, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(_timing.Suspicion, _node.Time, cancellationToken);
+        var probe = _host.AnswersAsync(limit.Token);
+        await ((Task)probe).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (probe.IsCompletedSuccessfully && await probe)
+        {
+            tenure.HeardAt = Now;
+        }
+    }
+
+    private void Appoint(Tenure ended, string node, string why, CancellationToken cancellationToken)
+    {
+        if (ended == _tenure)
+        {
+            Learn(new(node, (ended.Record?.Term ?? 0) + 1, why));
+            _peers.Send(Describe(withClients: true), _timing.Timeout, cancellationToken);
+        }
+    }
+
+    private void Receive(AddressMessage message)
+    {
+        Learn(message.Record);
+        var (tenure, sender) = (_tenure, message.Sender);
+        if (message.Clients is { } clients && _node.Others.Contains(sender.Node))
+        {
+            Local.NoteClients(sender.Node, clients);
+        }
+
+        if (sender.Holds && sender.Node == tenure.Record?.Node)
+        {
+            tenure.NoteActivity(Now);
+        }
+        else if (tenure is { Record: { } own, WasWoken: false } && own.Node == Self && IsConfirmed(own, _timing.Timeout))
+        {
+            tenure.WasWoken = true;
+            _wake.TrySetResult();
+        }
+    }
+
+    private void Learn(AddressRecord? record)
+    {
+        lock (_sync)
+        {
+            if (record is not { Node: not null } || !record.Supersedes(_tenure.Record))
+            {
+                return;
+            }
+
+            // A longer silence is an outage, for which no timeout would have been long enough.
+            if (_tenure is { WasActive: true, Record.Node: var former } && former == Self && record.Node != Self
+                && Age(_tenure.HeardAt) is var silence && silence > _timing.Timeout / 2 && silence < _node.Config.Leader.Ttl)
+            {
+                _store.FalseAlarm = new(Self, _node.Time.GetUtcNow(), Math.Round(silence.TotalSeconds, 2), IsFalseAlarm: true);
+            }
+
+            _tenure = new(record, Now);
+        }
+
+        _wake.TrySetResult();
+    }
+
+    private async Task<bool> IsPrimaryAsync(string name, CancellationToken cancellationToken) => name == Self
+        ? Status.IsPrimary
+        : await _peers.AskAsync(name, Describe(withClients: false), _timing.Timeout, cancellationToken) is { Sender.IsPrimary: true };
+
+    private AddressMessage Describe(bool withClients) =>
+        new(Status, _tenure.Record, _tenure.WasActive && Age(_tenure.HeardAt) < _timing.Suspicion, withClients ? Local.Clients : null);
+
+    private TimeSpan Age(long timestamp) => _node.Time.GetElapsedTime(timestamp);
+}

@@ -1,0 +1,59 @@
+using System.Collections.Concurrent;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>The latest response of each other agent. A silent agent delays no request to another.</summary>
+/// <param name="receive">Called with each response.</param>
+internal sealed class AddressPeers(NodeContext node, Action<AddressMessage> receive)
+{
+    private readonly ConcurrentDictionary<string, (AddressMessage Message, long AskedAt)> _responses = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (string[] Clients, long At)> _delivered = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (Task Task, AddressRecord? Record)> _requests = new(StringComparer.Ordinal);
+
+    /// <summary>The responses to the requests that were sent within this time.</summary>
+    public AddressMessage[] Within(TimeSpan age) =>
+    [
+        .. node.Others.Select(name => _responses.GetValueOrDefault(name))
+            .Where(response => response.Message is not null && node.Time.GetElapsedTime(response.AskedAt) < age).Select(r => r.Message),
+    ];
+
+    /// <summary>Sends a message to each agent that has answered the last one, and a new appointment to all.</summary>
+    public void Send(AddressMessage message, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        foreach (var name in node.Others)
+        {
+            if (!_requests.TryGetValue(name, out var last) || last.Task.IsCompleted || last.Record != message.Record)
+            {
+                _requests[name] = (AskAsync(name, message, timeout, cancellationToken), message.Record);
+            }
+        }
+    }
+
+    /// <summary>Returns null if the agent does not respond.</summary>
+    public async Task<AddressMessage?> AskAsync(string name, AddressMessage message, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        var (askedAt, request) = (node.Time.GetTimestamp(), HasClients(name, message.Clients) ? message with { Clients = null } : message);
+        using var limit = new TimeLimit(timeout, node.Time, cancellationToken);
+        try
+        {
+            var response = await node.Peers.Address(name).ExchangeAsync(request, limit.Token);
+            _responses[name] = (response, askedAt);
+            if (request.Clients is { } clients)
+            {
+                _delivered[name] = (clients, askedAt);
+            }
+
+            receive(response);
+            return response;
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    // An unchanged list is repeated now and then, because the agent may have restarted.
+    private bool HasClients(string name, string[]? clients) => _delivered.TryGetValue(name, out var last)
+        && node.Time.GetElapsedTime(last.At) < AddressTiming.RenewalInterval && last.Clients.SequenceEqual(clients ?? []);
+}

@@ -1,0 +1,70 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>Copies the appointment to etcd, which takes the place of the agents that a node cannot reach.</summary>
+/// <param name="learn">Called with the appointment in etcd.</param>
+internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> learn)
+{
+    private volatile Reading? _latest;
+    private Task _running = Task.CompletedTask;
+
+    /// <summary>A silence of this node that has moved the address needlessly, until it is in etcd.</summary>
+    public ObservedSilence? FalseAlarm { get; set; }
+
+    /// <summary>The nodes' reports, if etcd had this appointment within this time; otherwise null.</summary>
+    public AddressStatus[]? Within(TimeSpan age, AddressRecord? known) =>
+        _latest is { } latest && latest.Record == known && node.Time.GetElapsedTime(latest.AskedAt) < age ? latest.Nodes : null;
+
+    /// <summary>Begins an update if one is due. Returns the update in progress, which does not fail if etcd does.</summary>
+    /// <param name="needsReports">True if the caller depends on <see cref="Within"/>.</param>
+    public Task UpdateAsync(AddressRecord? known, bool needsReports, TimeSpan interval, CancellationToken cancellationToken)
+    {
+        var isDue = needsReports || FalseAlarm is not null
+            || (node.State is { } state && known?.Supersedes(state.Read<AddressRecord>()) == true);
+        return _running = isDue && _running.IsCompleted && Within(interval, known) is null ? RunAsync(known, cancellationToken) : _running;
+    }
+
+    private async Task RunAsync(AddressRecord? known, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var askedAt = node.Time.GetTimestamp();
+            var (reading, reports) = (node.ReadStateAsync(cancellationToken), node.Store.GetReportsAsync(cancellationToken));
+            await Task.WhenAll(reading, reports);
+            var state = await reading;
+            learn(state.Read<AddressRecord>());
+            if (known?.Supersedes(state.Read<AddressRecord>()) != true || await TryWriteAsync(state, known, cancellationToken))
+            {
+                _latest = new(known, [.. (await reports).Select(report => report.VirtualAddress).OfType<AddressStatus>()], askedAt);
+            }
+
+            if (FalseAlarm is { } alarm && await TryPutAsync(state, state.Silences.Add(alarm)!.Put(), cancellationToken))
+            {
+                FalseAlarm = null;
+            }
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // The rounds report an unavailable etcd.
+        }
+    }
+
+    /// <summary>Only one agent's write succeeds, so a move has one entry in the history.</summary>
+    private async Task<bool> TryWriteAsync(ClusterState state, AddressRecord record, CancellationToken cancellationToken)
+    {
+        var isWritten = await TryPutAsync(state, record.Put(), cancellationToken);
+        if (isWritten && state.Read<AddressRecord>() is { } former && former.Node != record.Node)
+        {
+            node.History.Add(node.History.Describe(OperationKinds.MoveAddress, record.Why, node.History.Now) with { Node = record.Node });
+            await node.History.WriteAsync(cancellationToken);
+        }
+
+        return isWritten;
+    }
+
+    private async Task<bool> TryPutAsync(ClusterState state, StoreOperation put, CancellationToken cancellationToken) =>
+        (await node.Store.CommitAsync([state.Unchanged(put.Key)], [put], cancellationToken)).Succeeded;
+
+    private sealed record Reading(AddressRecord? Record, AddressStatus[] Nodes, long AskedAt);
+}

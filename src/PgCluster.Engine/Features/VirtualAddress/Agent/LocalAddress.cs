@@ -1,0 +1,172 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>Adds and removes the address on this host, and ends the connections that a move has left behind.</summary>
+internal sealed partial class LocalAddress(NodeContext node, IAddressHost host)
+{
+    // An announcement or a reset can be lost.
+    private const int Resets = 3;
+
+    // Long enough that the address does not circle between nodes that have the same fault.
+    private static readonly TimeSpan FaultMemory = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<string, string[]> _clientsOfOthers = new(StringComparer.Ordinal);
+    private readonly Channel<bool> _events = Channel.CreateBounded<bool>(new BoundedChannelOptions(1)
+    {
+        FullMode = BoundedChannelFullMode.DropOldest,
+    });
+
+    private volatile Failure? _kernelFailure;
+    private volatile Failure? _callbackFailure;
+    private volatile Presence _presence;
+    private int _resetsLeft;
+    private long _changedAt;
+
+    private enum Presence
+    {
+        /// <summary>A previous agent process may have left the address.</summary>
+        Unknown = 0,
+
+        Held,
+
+        /// <summary>The connections are kept, because the address may return.</summary>
+        Withdrawn,
+
+        Absent,
+    }
+
+    public bool IsHeld => _presence == Presence.Held;
+
+    /// <summary>The clients of this host, while it has the address and for a moment afterwards; otherwise null.</summary>
+    public string[]? Clients { get => node.Time.GetElapsedTime(_changedAt) < AddressTiming.Lifetime / 2 ? field : null; private set; }
+
+    public string? Fault => new[] { _kernelFailure, _callbackFailure }
+        .FirstOrDefault(failure => failure is not null && node.Time.GetElapsedTime(failure.At) < FaultMemory)?.Message;
+
+    private string Ip => node.Config.VirtualAddress.Ip;
+
+    public void NoteClients(string holder, string[] clients)
+    {
+        if (!clients.SequenceEqual(_clientsOfOthers.GetValueOrDefault(holder, [])))
+        {
+            _clientsOfOthers[holder] = clients;
+            Volatile.Write(ref _resetsLeft, Resets);
+        }
+    }
+
+    public Task HoldAsync(string why, CancellationToken cancellationToken) => TryAsync(async () =>
+    {
+        if (!IsHeld || _resetsLeft == Resets || node.Time.GetElapsedTime(_changedAt) >= AddressTiming.RenewalInterval)
+        {
+            await host.HoldAsync(cancellationToken);
+            (_changedAt, _kernelFailure) = (node.Time.GetTimestamp(), null);
+            if (!IsHeld)
+            {
+                (_presence, _resetsLeft) = (Presence.Held, Resets);
+                LogAcquired(node.Logger, node.Self.Name, Ip, why);
+                Announce(holds: true);
+            }
+
+            if (_resetsLeft > 0)
+            {
+                Interlocked.Decrement(ref _resetsLeft);
+                await host.ResetAsync([.. _clientsOfOthers.Values.SelectMany(clients => clients).Distinct()], cancellationToken);
+            }
+        }
+
+        Clients = host.ListClients();
+    });
+
+    /// <param name="isReplaced">True if another node is the holder.</param>
+    public Task ReleaseAsync(string why, bool isReplaced, CancellationToken cancellationToken) => TryAsync(async () =>
+    {
+        if (_presence is Presence.Unknown or Presence.Held)
+        {
+            var hadAddress = await host.ReleaseAsync(cancellationToken) || IsHeld;
+            _presence = Presence.Withdrawn;
+            if (hadAddress)
+            {
+                LogReleased(node.Logger, node.Self.Name, Ip, why);
+                Announce(holds: false);
+            }
+        }
+
+        if (isReplaced && _presence == Presence.Withdrawn)
+        {
+            (Clients, _changedAt, _presence) = (host.ListClients() is [_, ..] last ? last : null, node.Time.GetTimestamp(), Presence.Absent);
+            await host.CloseClientsAsync(cancellationToken);
+        }
+    });
+
+    /// <summary>Runs one callback at a time, for the latest event. A failed acquisition is repeated.</summary>
+    public async Task RunCallbacksAsync(CancellationToken cancellationToken)
+    {
+        await foreach (var holds in _events.Reader.ReadAllAsync(cancellationToken))
+        {
+            await node.Time.WaitWhileAsync(
+                async () => holds == IsHeld && !await TryCallbackAsync(holds, cancellationToken) && holds,
+                AddressTiming.RenewalInterval, cancellationToken);
+        }
+    }
+
+    private async Task<bool> TryCallbackAsync(bool holds, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await host.RunCallbackAsync(holds, cancellationToken);
+
+            // Only now does the network deliver the clients' packets to this host.
+            (_callbackFailure, _resetsLeft) = (holds ? null : _callbackFailure, Resets);
+            return true;
+        }
+        catch (PgClusterException e)
+        {
+            _callbackFailure = Fail(_callbackFailure, $"virtual_address.callback failed: {NodeContext.InOneLine(e.Message)}");
+            return false;
+        }
+    }
+
+    private void Announce(bool holds)
+    {
+        _events.Writer.TryWrite(holds);
+        node.Wake();
+    }
+
+    private async Task TryAsync(Func<Task> change)
+    {
+        try
+        {
+            await change();
+        }
+        catch (PgClusterException e)
+        {
+            _kernelFailure = Fail(_kernelFailure, e.Message);
+            _presence = IsHeld && node.Time.GetElapsedTime(_changedAt) > AddressTiming.Lifetime ? Presence.Unknown : _presence;
+        }
+    }
+
+    private Failure Fail(Failure? previous, string message)
+    {
+        if (previous?.Message != message)
+        {
+            LogFailed(node.Logger, Ip, message);
+        }
+
+        return new(message, node.Time.GetTimestamp());
+    }
+
+    [LoggerMessage(2601, LogLevel.Information, "{Node} acquired the virtual address {Address}: {Why}")]
+    private static partial void LogAcquired(ILogger logger, string node, string address, string why);
+
+    [LoggerMessage(2602, LogLevel.Information, "{Node} released the virtual address {Address}: {Why}")]
+    private static partial void LogReleased(ILogger logger, string node, string address, string why);
+
+    [LoggerMessage(2603, LogLevel.Error, "Could not manage the virtual address {Address}: {Error}")]
+    private static partial void LogFailed(ILogger logger, string address, string error);
+
+    private sealed record Failure(string Message, long At);
+}

@@ -1,0 +1,25 @@
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>What one agent has observed since it learned of an appointment.</summary>
+/// <param name="record">Null while the agent knows none.</param>
+internal sealed class Tenure(AddressRecord? record, long began)
+{
+    public AddressRecord? Record => record;
+
+    /// <summary>When the address last answered or, on its holder, was last confirmed.</summary>
+    public long HeardAt { get; set; } = began;
+
+    /// <summary>True once the holder has reported that it has the address.</summary>
+    public bool WasActive { get; private set; }
+
+    /// <summary>True once the first confirmation has woken the holder's loop.</summary>
+    public bool WasWoken { get; set; }
+
+    /// <summary>Since when this agent has had a reason to move the address; null while it has none.</summary>
+    public long? DoubtedAt { get; set; }
+
+    /// <summary>The holder counts these instead of the time, so that a stall of its own process is no isolation.</summary>
+    public int MissedHeartbeats { get; set; }
+
+    public void NoteActivity(long now) => (HeardAt, WasActive) = (now, true);
+}

@@ -1,0 +1,32 @@
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>The virtual address on this node's host. Methods throw <see cref="PgClusterException"/>.</summary>
+internal interface IAddressHost
+{
+    /// <summary>Throws unless this host could take the address, and its pooler would accept connections there.</summary>
+    Task CheckAsync(CancellationToken cancellationToken);
+
+    /// <summary>Adds or renews the address for <see cref="AddressTiming.Lifetime"/>, and announces it.</summary>
+    Task HoldAsync(CancellationToken cancellationToken);
+
+    /// <summary>Removes the address. Returns false if the host did not have it.</summary>
+    Task<bool> ReleaseAsync(CancellationToken cancellationToken);
+
+    /// <summary>The clients that are connected to this host through the address, as host:port, in a stable order.</summary>
+    string[] ListClients();
+
+    /// <summary>Closes this host's end of those connections, so that their transactions are rolled back.</summary>
+    Task CloseClientsAsync(CancellationToken cancellationToken);
+
+    /// <summary>Resets the connections that these clients have to a former holder. Their connections to this host continue.</summary>
+    Task ResetAsync(IReadOnlyCollection<string> clients, CancellationToken cancellationToken);
+
+    /// <summary>Whether any host accepts or refuses a connection to the address. The token is the only timeout.</summary>
+    Task<bool> AnswersAsync(CancellationToken cancellationToken);
+
+    /// <summary>Runs virtual_address.callback.</summary>
+    Task RunCallbackAsync(bool holds, CancellationToken cancellationToken);
+
+    /// <summary>Connects through the address, and verifies the local pooler's certificate. Returns the problem, or null.</summary>
+    Task<string?> TryAsClientAsync(CancellationToken cancellationToken);
+}

@@ -1,0 +1,23 @@
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>Whether a node has the virtual address, and how well it could serve its clients.</summary>
+internal sealed record AddressStatus(string Node)
+{
+    public bool Holds { get; init; }
+
+    public bool IsPrimary { get; init; }
+
+    public bool IsDrained { get; init; }
+
+    /// <summary>True if its pooler points to a node that it cannot reach, or that is not the primary.</summary>
+    public bool LacksPrimary { get; init; }
+
+    /// <summary>Why it cannot serve any client; null if it can.</summary>
+    public string? Fault { get; init; }
+}
+
+/// <summary>Both the request and the response between two agents.</summary>
+/// <param name="Record">The latest appointment that the sender knows; null for none.</param>
+/// <param name="HearsHolder">True if the sender has recently heard from the holder, or is an active holder.</param>
+/// <param name="Clients">The clients of a present or former holder, as host:port; null if there is no news.</param>
+internal sealed record AddressMessage(AddressStatus Sender, AddressRecord? Record, bool HearsHolder, string[]? Clients) : IJsonRecord;

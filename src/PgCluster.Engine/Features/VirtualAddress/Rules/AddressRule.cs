@@ -1,0 +1,37 @@
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>
+/// Decides where the virtual address belongs. Nodes are compared with each other, so a fault that affects them all, such as a failover or
+/// an outage of etcd, moves nothing.
+/// </summary>
+internal static class AddressRule
+{
+    public static bool IsMajority(int count, int nodes) => count * 2 > nodes;
+
+    /// <summary>The best holder; null if no node can serve clients. The primary saves its clients one hop.</summary>
+    public static AddressStatus? Choose(IEnumerable<AddressStatus> nodes) => nodes.Where(node => node.Fault is null)
+        .OrderBy(node => (Handicap(node), !node.IsPrimary)).ThenBy(node => node.Node, StringComparer.Ordinal).FirstOrDefault();
+
+    /// <summary>Why the holder should pass the address to another node, and how long that must last; null if it should not.</summary>
+    /// <param name="patience">Longer than any delay with which a healthy pooler follows a new primary.</param>
+    public static (string Why, TimeSpan After)? FindHandover(AddressStatus holder, AddressStatus other, TimeSpan patience) => holder switch
+    {
+        _ when Handicap(other) >= Handicap(holder) => null,
+        { Fault: { } fault } => ($"{holder.Node} cannot serve clients: {fault}", AddressTiming.FaultGrace),
+        { LacksPrimary: true } => ($"the pooler of {holder.Node} does not reach the primary", patience),
+
+        // The failover of a drain comes first, because it decides where the address is best.
+        _ => ($"{holder.Node} is drained", holder.IsPrimary ? patience : TimeSpan.Zero),
+    };
+
+    /// <summary>Whether a node that does not hear the holder may appoint another.</summary>
+    /// <param name="peers">The messages of the agents that it reaches.</param>
+    /// <param name="isHolderInStore">Whether etcd has a report of the holder without a fault; null if etcd does not respond.</param>
+    /// <param name="hasHeardHolder">False if it has never heard the holder. Two halves would otherwise take the address in turn.</param>
+    public static bool MayReplace(int nodes, IReadOnlyCollection<AddressMessage> peers, bool? isHolderInStore, bool hasHeardHolder) =>
+        !peers.Any(peer => peer.HearsHolder)
+        && (IsMajority(peers.Count + 1, nodes) || isHolderInStore == false
+            || (isHolderInStore == true && hasHeardHolder && (peers.Count + 1) * 2 == nodes));
+
+    private static int Handicap(AddressStatus node) => node.Fault is not null ? 4 : (node.LacksPrimary ? 2 : 0) + (node.IsDrained ? 1 : 0);
+}

@@ -1,0 +1,25 @@
+using PgCluster.Engine.Leadership;
+
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <param name="Timeout">The silence after which a holder is replaced.</param>
+internal sealed record AddressTiming(TimeSpan Timeout)
+{
+    /// <summary>How long the kernel keeps the address after a renewal. It covers a restart of the agent.</summary>
+    public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(10);
+
+    public static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>The time between the holder's messages. The other nodes may not know a connection that is younger.</summary>
+    public static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>How long a pooler may be down before the address moves. It covers a restart of PgBouncer.</summary>
+    public static readonly TimeSpan FaultGrace = TimeSpan.FromSeconds(3);
+
+    /// <summary>The silence after which a node asks the others and probes the address, and the least time for which it does.</summary>
+    public TimeSpan Suspicion => Timeout / 3;
+
+    /// <summary>The address has the leader's failover time. A missing standby does not make its move more costly.</summary>
+    public static AddressTiming Of(ClusterConfig config, SilenceRecord silences, DateTimeOffset now) =>
+        new(FailoverTimeRule.Decide(config, "", [.. config.Nodes.Select(node => node.Name)], silences, now).Length);
+}

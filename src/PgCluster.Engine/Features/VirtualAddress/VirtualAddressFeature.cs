@@ -1,0 +1,42 @@
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Node;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.VirtualAddress;
+
+/// <summary>One address for all clients, which belongs to a node whose pooler works.</summary>
+internal sealed class VirtualAddressFeature : Feature
+{
+    public override IEnumerable<string> Keys => [AddressRecord.Key];
+
+    /// <summary>Gives an agent its ports. Call it before the agent runs, if the cluster has a virtual address.</summary>
+    /// <param name="console">The node's pooler; null for none.</param>
+    public static IAddressAgent Attach(AgentLoop agent, IAddressHost host, IPoolerConsole? console) =>
+        agent.Duties.OfType<Duty>().Single().Attach(host, console);
+
+    public override NodeDuty? CreateDuty(NodeContext node, NodeStepDown stepDown, ServerStart start) =>
+        node.Config.VirtualAddress.IsEnabled ? new Duty(node) : null;
+
+    public override Task<IEnumerable<PreflightCheck>> CheckAsync(ClusterScope cluster, ClusterView view, CancellationToken token) =>
+        cluster.Config.VirtualAddress.IsEnabled ? AddressCheckup.RunAsync(cluster, view, token) : base.CheckAsync(cluster, view, token);
+
+    private sealed class Duty(NodeContext node) : NodeDuty
+    {
+        private AddressKeeper _keeper = null!;
+
+        public override IEnumerable<(string Name, Func<CancellationToken, Task> RunAsync)> Loops =>
+        [
+            ("virtual address", _keeper.RunAsync), ("pooler of the virtual address", _keeper.Fitness.RunAsync),
+            ("callback of the virtual address",
+                token => node.Config.VirtualAddress.Callback.Count == 0 ? Task.CompletedTask : _keeper.Local.RunCallbacksAsync(token)),
+        ];
+
+        public AddressKeeper Attach(IAddressHost host, IPoolerConsole? console) => _keeper = new(node, host, console);
+
+        public override void Observe(ClusterState state) => _keeper.Observe(state);
+
+        public override Task LeaveAsync(CancellationToken cancellationToken) => _keeper.LeaveAsync(cancellationToken);
+
+        public override NodeReport AddTo(NodeReport report) => report with { VirtualAddress = _keeper.Status };
+    }
+}

@@ -1,0 +1,51 @@
+using System.Buffers.Binary;
+using System.Net;
+
+namespace PgCluster.Hosts;
+
+/// <summary>Decides whether the nodes can use the virtual address.</summary>
+internal static class AddressChecks
+{
+    private const string Name = "VirtualAddress";
+
+    public static IEnumerable<PreflightCheck> Run(ClusterConfig config, IReadOnlyList<HostSurvey> nodes)
+    {
+        // Once any node has the address in its file, the cluster itself may answer. A cloud answers for every address.
+        var address = config.VirtualAddress;
+        var isNew = address.Callback.Count == 0 && !nodes.Any(node => node.HasVirtualAddressConfigured);
+        return nodes.Where(node => new HostRoles(config, node.Name).MayHoldAddress).SelectMany(node => Network(address, node))
+            .Concat(nodes.Select(node => node.VirtualAddressOwner).Where(owner => isNew && owner is not null).Take(1)
+                .Select(owner => Failed($"the virtual address {address.Ip} is in use by {owner}", "choose an unused address")));
+    }
+
+    public static IEnumerable<PreflightCheck> Network(VirtualAddressConfig address, HostSurvey node)
+    {
+        if (!address.IsEnabled)
+        {
+            yield break;
+        }
+
+        var ip = IPAddress.Parse(address.Ip);
+        IPNetwork[] networks = [.. node.Networks.Select(HostPort.NetworkOf).OfType<IPNetwork>()];
+        if (networks.Length == 0)
+        {
+            yield return Failed($"could not read the networks of {node.Name}", "install the package iproute2 there");
+        }
+        else if (node.Networks.Any(own => own.Split('/')[0] == address.Ip))
+        {
+            yield return Failed($"the virtual address {ip} is in use by {node.Name}", "remove it there, or choose an unused address");
+        }
+        else if (address.Callback.Count == 0 && !networks.Any(network => IsHostIn(network, ip)))
+        {
+            yield return Failed(
+                $"the virtual address {ip} is not a host address in the networks of {node.Name} ({string.Join(", ", networks)})",
+                "choose an address in a network of all nodes, or set virtual_address.callback to move a routed address");
+        }
+    }
+
+    private static bool IsHostIn(IPNetwork network, IPAddress ip) => network.Contains(ip) && !network.BaseAddress.Equals(ip)
+        && !(ip.GetAddressBytes() is { Length: 4 } bytes && ~BinaryPrimitives.ReadUInt32BigEndian(bytes) << network.PrefixLength == 0);
+
+    private static PreflightCheck Failed(string evidence, string remedy) =>
+        new(Name, CheckStatus.Failed, evidence, remedy, Reason.InvalidConfiguration);
+}

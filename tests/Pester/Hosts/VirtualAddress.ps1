@@ -1,0 +1,82 @@
+# A cluster with a virtual address and backups goes through the other features, and then loses the holder in each way.
+. "$PSScriptRoot/Drivers.ps1"
+
+# The hosts whose kernel has the address.
+function Get-Holder {
+    $hosts | Where-Object { (Get-Output { nsenter "--net=$env:BED/$_/net" ip -o address show to $address }) -match ' inet' }
+}
+
+function Wait-Move([string] $From) { Wait-Until { @(Get-Holder) -ne $From } "the address to leave $From" }
+
+# Returns each addition and removal of the address in any kernel during the action, without repetitions.
+function Get-AddressChange([scriptblock] $Action) {
+    $monitors = $hosts | ForEach-Object { Start-Process sh "-c `"exec nsenter --net=$env:BED/$_/net ip -o monitor address >$_.log`"" -PassThru }
+    $null = & $Action
+    $monitors.Kill()
+    Select-String "^(Deleted)?.* $address/" pg0?.log | ForEach-Object { "$($_.Filename.Split('.')[0])$($_.Matches[0].Groups[1])" } | Select-Object -Unique
+}
+
+function Measure-Loss([string] $Name, [scriptblock] $Fault, [scriptblock] $Repair = {}) {
+    Write-Information $Name -InformationAction Continue
+    $holder = Get-Holder
+    $clients = Measure-Driver ($address -replace '.*:.*', '[$0]') { & $Fault; Wait-Move $holder }
+    $during = Get-Holder
+    $null = & $Repair
+    Wait-Healthy
+    $seen.Losses[$Name] = @{ Clients = $clients; Before = $holder; After = @(Get-Holder); Shown = (Get-PgCluster).VirtualAddressHolder; During = $during }
+}
+
+$ConfirmPreference = 'None'
+$hosts, $address = ('pg01', 'pg02', 'pg03'), '10.0.0.10'
+Mount-Repository
+bed boot @hosts
+$seen.Refusals = '10.0.0.1', '10.0.1.10' | ForEach-Object { "$(Get-ErrorOf { New-PgCluster shop -Node $hosts -AllowFrom 10.0.0.0/24 -VirtualAddress $_ })" }
+$shop = New-PgCluster shop -Node $hosts -AllowFrom 10.0.0.0/24, fd00::/64 -VirtualAddress $address -BackupRepository /mnt/backup/shop
+$seen.Strings = $shop.ConnectionString, (Get-PgConnectionString Jdbc -WarningAction Stop), (Get-PgConnectionString Npgsql)
+Install-Application
+$env:PGPASSFILE = "$PWD/application/pgpass"
+psql -Xqc 'CREATE TABLE writes (writer text, id int)' $shop.ConnectionString
+$seen.Problems = Get-Problem
+$seen.Holder = $holder = Get-Holder
+$seen.Capabilities = ssh $holder 'for pid in $(pgrep -u postgres); do grep -hs -e CapPrm -e CapAmb /proc/$pid/status; done | cut -f2 | sort -u'
+
+$seen.Changes = Get-AddressChange {
+    $seen.Undisturbed = Measure-Driver $address -States sending, idle {
+        Invoke-PgFailover
+        Wait-Healthy
+        Update-PgDaemon
+        ssh $holder 'systemctl kill --signal=KILL "pgcluster-address@*"; systemctl restart pgcluster-supervise'
+        Wait-Healthy
+        $hosts | ForEach-Object { ssh $_ systemctl stop etcd }
+        Start-Sleep 12
+        $hosts | ForEach-Object { ssh $_ systemctl start etcd }
+        Wait-Healthy
+    }
+    Restore-PgCluster -To latest
+    Complete-PgClusterRestore
+    Wait-Healthy
+}
+
+$seen.Losses = [ordered]@{}
+Move-Primary (Get-Holder)
+Measure-Loss 'a power cut' { bed cut $holder } { bed boot $holder }
+Measure-Loss 'an isolation' { ip link set $holder nomaster } { Wait-Until { (Get-Holder) -notcontains $holder } 'the release'; ip link set $holder master br0 }
+
+# A long query would prevent the planned failover of a rebooting primary.
+Move-Primary ($hosts -ne (Get-Holder))[0]
+Measure-Loss 'a reboot' { Restart-BedHost $holder }
+$seen.History = (Get-PgClusterHistory | Where-Object Kind -EQ move-address).Why
+
+$address = 'fd00::10'
+ip address add fd00::1/64 dev br0 nodad
+$hosts | ForEach-Object { ssh $_ "ip address add fd00::1$($_[-1])/64 dev eth0 nodad" }
+(Get-Content shop/cluster.toml) -replace '^ip = .*', "ip = 'FD00:0::10'`ncallback = ['/bin/sh', '-c', 'echo `$0 `$* >>/tmp/events']" | Set-Content shop/cluster.toml
+$null = Update-PgCluster
+$seen.Drift = @(Get-Drift)
+Measure-Loss 'a hung pooler, with IPv6' { ssh $holder 'pkill -STOP pgbouncer' } { ssh $holder 'pkill -CONT pgbouncer' }
+$seen.Events = $seen.Losses[-1].Before, (Get-Holder) | ForEach-Object { ssh $_ tail -n 1 /tmp/events }
+$address = '10.0.0.10'
+$seen.FormerAddress = @(Get-Holder)
+
+ssh pg01 'systemctl stop pgcluster-address.socket "pgcluster-address@*"'
+Wait-Until { ($seen.WithoutHelper = @(Get-Problem) -match '^VirtualAddress Failed: pg01') } 'a check to fail'

@@ -1,0 +1,53 @@
+# Area: VirtualAddress
+BeforeDiscovery { . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1') }
+
+Describe 'A virtual address' -Tag Cluster -Skip:(-not (Test-Bed)) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $seen = Invoke-Scenario VirtualAddress
+    }
+
+    It 'is refused if it is in use or outside the network' {
+        $seen.Refusals[0] | Should -Match 'is in use by'
+        $seen.Refusals[1] | Should -Match 'not a host address in the networks of pg01'
+    }
+
+    It 'is the only host of the connection strings, and passes the checks' {
+        $seen.Strings -match '[@/=]10\.0\.0\.10:6432[/;]' | Should -HaveCount 3
+        $seen.Problems | Should -BeNullOrEmpty
+    }
+
+    It 'gives no capability to a process of the user postgres' {
+        $seen.Capabilities | Should -Be '0000000000000000'
+    }
+
+    It 'stays on one host through a planned failover, an upgrade of the agents, an outage of etcd and a restore' {
+        $seen.Changes | Should -Be $seen.Holder
+        $seen.Undisturbed.Errors | Should -BeNullOrEmpty
+        $seen.Undisturbed.Lost | Should -Be (@(0) * 6)
+    }
+
+    It 'moves after <_>, and resets the connections of every driver' -ForEach 'a power cut', 'an isolation', 'a reboot', 'a hung pooler, with IPv6' {
+        $loss = $seen.Losses.$_
+        $loss.Clients.Lost | Should -Be (@(0) * 9)
+        $loss.Clients.Where{ $_.Errors[0] -notmatch 'reset by peer|Connection reset|closed the connection|Broken pipe' }.Name | Should -BeNullOrEmpty
+        $loss.After | Should -Be $loss.Shown
+        $loss.Shown | Should -Not -Be $loss.Before
+        $loss.Shown | Should -BeIn $loss.During
+    }
+
+    It 'has one history entry for each move, and leaves a rebooting host in advance' {
+        $seen.History | Should -HaveCount 3
+        $seen.History[0] | Should -Match 'is drained|is shutting down'
+    }
+
+    It 'is changed by one edit, and calls the callback' {
+        $seen.Drift + $seen.FormerAddress | Should -BeNullOrEmpty
+        $seen.Events | Should -Be 'on_release fd00::10 shop', 'on_acquire fd00::10 shop'
+    }
+
+    It 'fails a check on a node that could not take it' {
+        $seen.WithoutHelper | Should -Match 'pgcluster-address.socket does not respond'
+    }
+}

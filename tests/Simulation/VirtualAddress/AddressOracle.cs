@@ -1,0 +1,43 @@
+using PgCluster.Engine.Features.VirtualAddress;
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Oracles;
+using PgCluster.Tests.Simulation.Runtime;
+
+namespace PgCluster.Tests.Simulation.VirtualAddress;
+
+/// <summary>One host answers for the virtual address, and its pooler works if any does.</summary>
+internal static class AddressOracle
+{
+    private static readonly TimeSpan Interval = Ms(500);
+
+    /// <summary>Two hosts that reach each other share the address only until their agents have spoken, or it has expired on one.</summary>
+    public static async Task WatchAsync(SimulatedCluster cluster)
+    {
+        var (shared, knowingly) = (TimeSpan.Zero, TimeSpan.Zero);
+        while (cluster.Config.VirtualAddress.IsEnabled)
+        {
+            await cluster.World.Outside.After(Interval);
+            var holders = cluster.Address.Holders.Where(node => !node.Host.IsFrozen).ToList();
+            var isShared = holders is [var one, var other, ..] && IsOpen(one.Host, other.Host) && IsOpen(other.Host, one.Host);
+            shared = isShared ? shared + Interval : TimeSpan.Zero;
+            knowingly = isShared && holders.TrueForAll(HasQuickAgent) ? knowingly + Interval : TimeSpan.Zero;
+            if (knowingly > Seconds(3) || shared > AddressTiming.Lifetime + Seconds(3))
+            {
+                cluster.World.Fail($"{Violation.SharedAddress}: {string.Join(" and ", holders.Select(node => node.Name))} have it");
+            }
+        }
+
+        static bool HasQuickAgent(Node node) => node.Agent is { Listens: true, Process: { IsRunning: true } agent } && agent.Lateness < Ms(50);
+
+        static bool IsOpen(Host from, Host to) =>
+            from.World.Network.Connects(from, to) && !from.World.Network.IsBlocked(from, to) && from.ExtraLatency < Ms(100);
+    }
+
+    /// <summary>Null if one node has the address, and a commit has passed its pooler since that time.</summary>
+    public static string? FindOutage(SimulatedCluster cluster, TimeSpan since) => cluster.Address.Holders.ToList() switch
+    {
+        _ when !cluster.Config.VirtualAddress.IsEnabled || !cluster.Poolers.Any(pooler => pooler.LastServed >= since) => null,
+        [var holder] => holder.Pooler?.LastServed >= since ? null : $"no commit passes the virtual address on {holder.Name}",
+        var holders => $"{holders.Count} nodes have the virtual address",
+    };
+}

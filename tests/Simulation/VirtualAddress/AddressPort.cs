@@ -1,0 +1,44 @@
+using PgCluster.Engine.Features.VirtualAddress;
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Runtime;
+
+namespace PgCluster.Tests.Simulation.VirtualAddress;
+
+internal sealed class AddressPort(SimulatedProcess caller, Node node, AddressSegment segment) : IAddressHost
+{
+    public Task CheckAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public async Task HoldAsync(CancellationToken cancellationToken)
+    {
+        await caller.After(Ms(1));
+        segment.Hold(node);
+    }
+
+    public async Task<bool> ReleaseAsync(CancellationToken cancellationToken)
+    {
+        await caller.After(Ms(1));
+        return segment.Release(node);
+    }
+
+    public string[] ListClients() => segment.ClientsOf(node);
+
+    public Task CloseClientsAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public async Task ResetAsync(IReadOnlyCollection<string> clients, CancellationToken cancellationToken)
+    {
+        await caller.After(Ms(1));
+        segment.Reset(node, clients);
+    }
+
+    public async Task<bool> AnswersAsync(CancellationToken cancellationToken)
+    {
+        var network = caller.World.Network;
+        var holder = segment.Holders.FirstOrDefault(one => !one.Host.IsFrozen && network.Connects(node.Host, one.Host));
+        await Task.Delay(holder is null ? Ms(100) : network.Latency(node.Host, holder.Host) * 2, caller.Clock, cancellationToken);
+        return holder is not null;
+    }
+
+    public Task RunCallbackAsync(bool holds, CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    public Task<string?> TryAsClientAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
+}

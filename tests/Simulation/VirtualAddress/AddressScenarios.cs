@@ -1,0 +1,121 @@
+using PgCluster.Engine.Features.VirtualAddress;
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Faults;
+using PgCluster.Tests.Simulation.Runtime;
+
+namespace PgCluster.Tests.Simulation.VirtualAddress;
+
+/// <summary>What moves the virtual address, and what must not. The victim is its holder.</summary>
+internal static class AddressScenarios
+{
+    public static IEnumerable<Regression> All =>
+    [
+        Moves("host-lost", Seconds(2)), Moves("isolated", Seconds(2)), Moves("host-frozen", Seconds(2)), Moves("cut-from-nodes", Seconds(2)),
+        Moves("agent-killed", Seconds(12)), Moves("host-lost", Seconds(2), nodes: 2), Moves("isolated", Seconds(2), nodes: 5),
+        Of("address-leaves-a-pooler-that-stays-down", StopPoolerAsync),
+        Of("address-leaves-a-pooler-that-misses-a-failover", MissFailoverAsync),
+        Of("address-leaves-a-drained-node", DrainAsync),
+        Of("address-leaves-before-its-host-shuts-down", ShutDownAsync),
+        Stays("planned-failover"), Stays("rolling-restart"), Stays("postmaster-killed"), Stays("agent-reloaded"), Stays("agent-restarted"),
+        Stays("etcd-without-quorum"), Stays("agents-restarted-without-etcd"), Stays("cut-from-etcd"), Stays("etcd-full"),
+        Stays("major-upgrade"),
+        Of("address-stays-while-another-node-is-cut-off", CutOtherAsync),
+        Of("address-does-not-circle-between-two-halves", SplitAsync, nodes: 2),
+        Of("blips-move-the-address-once-at-most", BlipAsync),
+    ];
+
+    private static Regression Of(string name, Func<Scene, Task> run, int nodes = 3) => new(
+        ClusterSetup.Shipped(nodes).WithPoolerOnEveryNode().WithVirtualAddress(),
+        new(name, scene => run(scene with { Victim = scene.Cluster.Address.Holders.Single() })));
+
+    private static Regression Moves(string fault, TimeSpan within, int nodes = 3) => Of(
+        $"address-of-{nodes}-nodes-moves-if-{fault}",
+        scene => AllowingMovesAsync(scene, 1, () => scene.WhileAsync(fault, async () =>
+        {
+            await ExpectMoveAsync(scene, within);
+            await scene.World.Outside.After(Seconds(2));
+            Expect(scene, scene.Victim.Host.IsFrozen || !scene.Cluster.Address.Has(scene.Victim), "the former holder has kept the address");
+            await scene.HoldAsync();
+        })),
+        nodes);
+
+    private static Regression Stays(string fault) =>
+        Of($"address-stays-if-{fault}", scene => AllowingMovesAsync(scene, 0, () => scene.WhileAsync(fault, scene.HoldAsync)));
+
+    private static async Task AllowingMovesAsync(Scene scene, int allowed, Func<Task> fault)
+    {
+        var (address, before, running) = (scene.Cluster.Address, scene.Cluster.Address.Moves, fault());
+        await scene.World.UntilAsync(() => running.IsCompleted || (allowed == 0 && !address.Has(scene.Victim)), TimeSpan.FromHours(1));
+        Expect(scene, running.IsCompleted, "the holder has given up the address");
+        await running;
+        await scene.World.Outside.After(Seconds(25));
+        Expect(scene, address.Moves - before <= allowed, $"the address has moved {address.Moves - before} times");
+    }
+
+    private static async Task ExpectMoveAsync(Scene scene, TimeSpan within) => Expect(
+        scene, await scene.World.UntilAsync(() => scene.Cluster.Address.ConnectedTo != scene.Victim, within),
+        $"the client has no new connection after {within.TotalSeconds} s");
+
+    private static void Expect(Scene scene, bool condition, string failure)
+    {
+        if (!condition)
+        {
+            scene.World.Fail(failure);
+        }
+    }
+
+    private static async Task StopPoolerAsync(Scene scene)
+    {
+        var site = scene.Victim.Pooler!;
+        await AllowingMovesAsync(scene, 0, () => WhileDownAsync(async () => await scene.World.Outside.After(Seconds(1.5))));
+        await WhileDownAsync(() => ExpectMoveAsync(scene, Seconds(5)));
+
+        Task WhileDownAsync(Func<Task> meanwhile) => (scene with { HoldAsync = meanwhile }).DuringAsync(site.Pooler!.Process.Kill, site.StartPooler);
+    }
+
+    private static Task MissFailoverAsync(Scene scene) => scene.WhileAsync("cut-from-etcd", () =>
+    {
+        scene.Cluster.Primary!.Server.Kill("by the fault");
+        return ExpectMoveAsync(scene, Seconds(50));
+    });
+
+    private static Task DrainAsync(Scene scene) => AllowingMovesAsync(scene, 1, async () =>
+    {
+        await scene.Cluster.Operator.SuspendAsync(new() { Node = scene.Victim.Name, HandsOver = true, Why = "drill", Actor = "dba" });
+        await ExpectMoveAsync(scene, Seconds(3));
+        await scene.Cluster.Operator.ResumeAsync(scene.Victim.Name);
+    });
+
+    private static async Task ShutDownAsync(Scene scene)
+    {
+        await scene.Cluster.Operator.SuspendAsync();
+        await scene.World.Outside.After(Seconds(2));
+        await scene.Victim.StopAgentAsync(hostShutsDown: true);
+        await ExpectMoveAsync(scene, TimeSpan.Zero);
+        await HostFaults.WhileOffAsync(scene.Victim, scene.HoldAsync);
+    }
+
+    private static Task CutOtherAsync(Scene scene) => AllowingMovesAsync(scene, 0, async () =>
+    {
+        var other = scene with { Victim = scene.Others.First(node => node != scene.Cluster.Primary) };
+        await other.WhileAsync("cut-from-nodes", scene.HoldAsync);
+        await other.WhileAsync("isolated", scene.HoldAsync);
+        await NetworkFaults.WhileCutAsync(scene, other.Victim, [scene.Victim], scene.HoldAsync);
+    });
+
+    /// <summary>The second move follows the primary, if that is on the other side.</summary>
+    private static Task SplitAsync(Scene scene) =>
+        AllowingMovesAsync(scene, 2, () => NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, scene.HoldAsync));
+
+    /// <summary>The holder is a standby, whose silences the leader does not measure.</summary>
+    private static Task BlipAsync(Scene scene) => AllowingMovesAsync(scene, 1, async () =>
+    {
+        await scene.Cluster.Operator.FailOverAsync(new() { Target = scene.Others.Last().Name });
+        for (var blips = 0; blips < 12; blips++)
+        {
+            await scene.WaitAsync(Seconds(5), Seconds(20));
+            await (scene with { Victim = scene.Cluster.Address.Route! }).WhileAsync(
+                scene.Dice.Pick("isolated", "host-frozen"), async () => await scene.WaitAsync(Seconds(1), Seconds(4)));
+        }
+    });
+}
