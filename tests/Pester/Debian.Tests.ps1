@@ -34,7 +34,7 @@ Describe 'The package of the agent' -Skip:(-not $possible) {
             $unit.FullName
         }
 
-        $units.Count | Should -Be 3
+        $units.Count | Should -Be 5
         systemd-analyze verify --man=no @units 2>&1 | Where-Object { "$_" -match 'pgcluster' } | Should -BeNullOrEmpty
         $LASTEXITCODE | Should -Be 0
     }

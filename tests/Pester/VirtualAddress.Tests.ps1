@@ -28,6 +28,11 @@ Describe 'A virtual address' -Tag Cluster -Skip:(-not (Test-Bed)) {
         $seen.Undisturbed.Lost | Should -Be (@(0) * 6)
     }
 
+    It 'reaches a standby with -ReadOnly, where a long query neither delays a planned failover nor fails' {
+        $seen.Report | Should -Be 't  1'
+        $seen.Failover | Should -Be 'Succeeded while the report was Running'
+    }
+
     It 'moves after <_>, and resets the connections of every driver' -ForEach 'a power cut', 'an isolation', 'a reboot', 'a hung pooler, with IPv6' {
         $loss = $seen.Losses.$_
         $loss.Clients.Lost | Should -Be (@(0) * 9)

@@ -89,7 +89,8 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
 
     public void Dispose() => _helper.Dispose();
 
-    private bool IsAssigned() => IPGlobalProperties.GetIPGlobalProperties().GetUnicastAddresses().Any(own => own.Address.Equals(_endPoint.Address));
+    private bool IsAssigned() =>
+        IPGlobalProperties.GetIPGlobalProperties().GetUnicastAddresses().Any(own => own.Address.Equals(_endPoint.Address));
 
     private T Read<T>(Func<TcpSockets, T> read)
     {
@@ -99,7 +100,8 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
         }
         catch (Win32Exception e)
         {
-            throw new PgClusterException(Reason.NotSupportedHere, $"its kernel does not list TCP sockets (module tcp_diag): {e.Message}", e);
+            throw new PgClusterException(
+                Reason.NotSupportedHere, $"its kernel does not list TCP sockets (module tcp_diag): {e.Message}", e);
         }
     }
 }

@@ -5,7 +5,8 @@ namespace PgCluster.Adapters.VirtualAddress;
 
 internal sealed class GrpcAddressAgent(AddressAgent.AddressAgentClient agent) : IAddressAgent
 {
-    public static AddressMessage Read(AddressDocument document) => AddressMessage.FromJson(document.Json) is { Sender.Node: not null } message
+    public static AddressMessage Read(AddressDocument document) =>
+        AddressMessage.FromJson(document.Json) is { Sender.Node: not null } message
         ? message
         : throw new PgClusterException(Reason.InvalidArgument, "a message about the virtual address is malformed");
 

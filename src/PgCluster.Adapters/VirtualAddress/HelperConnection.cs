@@ -4,7 +4,9 @@ using PgCluster.Engine.Features.VirtualAddress;
 
 namespace PgCluster.Adapters.VirtualAddress;
 
-/// <summary>Reaches the <see cref="AddressHelper"/>. systemd starts one for each connection. An agent that runs as root is its own.</summary>
+/// <summary>
+/// Reaches the <see cref="AddressHelper"/>. systemd starts one for each connection. An agent that runs as root is its own.
+/// </summary>
 internal sealed class HelperConnection(ClusterConfig config, TimeProvider time) : IDisposable
 {
     private readonly AddressHelper? _own = OsAccount.IsRoot ? new(config) : null;

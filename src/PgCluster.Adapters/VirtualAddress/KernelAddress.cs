@@ -29,7 +29,8 @@ internal sealed class KernelAddress(IPAddress address, bool isRouted)
             .Any(own => !own.Address.Equals(address) && new IPNetwork(own.Address, own.PrefixLength).Contains(address)));
         _device = (device?.GetIPProperties(), isRouted) switch
         {
-            ({ } ip, _) => (IsIPv4 ? ip.GetIPv4Properties().Index : ip.GetIPv6Properties().Index, device!.GetPhysicalAddress().GetAddressBytes()),
+            ({ } ip, _) =>
+                (IsIPv4 ? ip.GetIPv4Properties().Index : ip.GetIPv6Properties().Index, device!.GetPhysicalAddress().GetAddressBytes()),
             (null, true) => (NetworkInterface.LoopbackInterfaceIndex, []),
             _ => throw new PgClusterException(Reason.InvalidConfiguration, $"{address} is outside the networks of its host"),
         };

@@ -14,7 +14,8 @@ internal sealed class NodeShutdown(NodeContext node, AutomaticFailover failover)
     public Task LeaveAsync(CancellationToken cancellationToken) => node.EachDutyAsync(duty => duty.LeaveAsync(cancellationToken));
 
     /// <summary>
-    /// Stops the server, after the agent's loop has ended. A leader pauses the poolers first and releases the lease last, so that a standby is elected immediately.
+    /// Stops the server, after the agent's loop has ended. A leader pauses the poolers first and releases the lease last, so that a standby
+    /// is elected immediately.
     /// </summary>
     public Task RunAsync(string why) => failover.ShutDownAsync(why);
 }

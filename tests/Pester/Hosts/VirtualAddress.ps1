@@ -40,9 +40,13 @@ $seen.Problems = Get-Problem
 $seen.Holder = $holder = Get-Holder
 $seen.Capabilities = ssh $holder 'for pid in $(pgrep -u postgres); do grep -hs -e CapPrm -e CapAmb /proc/$pid/status; done | cut -f2 | sort -u'
 
+$readOnly = Get-PgConnectionString -ReadOnly -User app
 $seen.Changes = Get-AddressChange {
     $seen.Undisturbed = Measure-Driver $address -States sending, idle {
-        Invoke-PgFailover
+        $report = Start-ThreadJob { psql -XAtc 'SELECT pg_is_in_recovery()' -c 'SELECT pg_sleep(15)' -c 'SELECT 1' $using:readOnly 2>&1 }
+        Wait-Until { Get-PgClusterNode | Get-PgActivity | Where-Object Query -Match pg_sleep } 'the report'
+        $seen.Failover = "$((Invoke-PgFailover).Outcome) while the report was $($report.State)"
+        $seen.Report = "$(Receive-Job $report -Wait)"
         Wait-Healthy
         Update-PgDaemon
         ssh $holder 'systemctl kill --signal=KILL "pgcluster-address@*"; systemctl restart pgcluster-supervise'

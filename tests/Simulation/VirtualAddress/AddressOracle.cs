@@ -27,7 +27,8 @@ internal static class AddressOracle
             }
         }
 
-        static bool HasQuickAgent(Node node) => node.Agent is { Listens: true, Process: { IsRunning: true } agent } && agent.Lateness < Ms(50);
+        static bool HasQuickAgent(Node node) =>
+            node.Agent is { Listens: true, Process: { IsRunning: true } agent } && agent.Lateness < Ms(50);
 
         static bool IsOpen(Host from, Host to) =>
             from.World.Network.Connects(from, to) && !from.World.Network.IsBlocked(from, to) && from.ExtraLatency < Ms(100);

@@ -10,7 +10,8 @@ internal static class AddressScenarios
 {
     public static IEnumerable<Regression> All =>
     [
-        Moves("host-lost", Seconds(2)), Moves("isolated", Seconds(2)), Moves("host-frozen", Seconds(2)), Moves("cut-from-nodes", Seconds(2)),
+        Moves("host-lost", Seconds(2)), Moves("isolated", Seconds(2)), Moves("host-frozen", Seconds(2)),
+            Moves("cut-from-nodes", Seconds(2)),
         Moves("agent-killed", Seconds(12)), Moves("host-lost", Seconds(2), nodes: 2), Moves("isolated", Seconds(2), nodes: 5),
         Of("address-leaves-a-pooler-that-stays-down", StopPoolerAsync),
         Of("address-leaves-a-pooler-that-misses-a-failover", MissFailoverAsync),
@@ -70,7 +71,8 @@ internal static class AddressScenarios
         await AllowingMovesAsync(scene, 0, () => WhileDownAsync(async () => await scene.World.Outside.After(Seconds(1.5))));
         await WhileDownAsync(() => ExpectMoveAsync(scene, Seconds(5)));
 
-        Task WhileDownAsync(Func<Task> meanwhile) => (scene with { HoldAsync = meanwhile }).DuringAsync(site.Pooler!.Process.Kill, site.StartPooler);
+        Task WhileDownAsync(Func<Task> meanwhile) =>
+            (scene with { HoldAsync = meanwhile }).DuringAsync(site.Pooler!.Process.Kill, site.StartPooler);
     }
 
     private static Task MissFailoverAsync(Scene scene) => scene.WhileAsync("cut-from-etcd", () =>

@@ -248,7 +248,7 @@ public sealed class ConfigBinderTests
     [InlineData(
         "zzz = 1",
         "c.toml:2:1: unknown key \"zzz\"; expected one of [cluster], [etcd], [tls], [postgres], [agent], [proxy], [leader], [rejoin], "
-            + "[backup], [failover], [health], [synchronous], [roles], [pacemaker], [patroni], [[nodes]], [[poolers]], "
+            + "[backup], [virtual_address], [failover], [health], [synchronous], [roles], [pacemaker], [patroni], [[nodes]], [[poolers]], "
             + "[[witnesses]], [[notifications]]")]
     public void A_malformed_or_unknown_table_is_refused(string line, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{line}"));

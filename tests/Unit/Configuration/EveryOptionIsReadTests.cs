@@ -6,6 +6,9 @@ namespace PgCluster.Tests.Unit.Configuration;
 /// <summary>Every declared option is read from the file and, where it has them, from its variable and its flag.</summary>
 public sealed class EveryOptionIsReadTests
 {
+    const string NodeWithPooler =
+        "[[nodes]]\nname = 'a'\nhost = '127.0.0.1'\n[[poolers]]\nname = 'a'\nhost = '127.0.0.1'\nnode = 'a'";
+
     /// <summary>A non-default TOML value for each option, and any other lines that the value requires.</summary>
     static readonly Dictionary<string, (string Value, string Also)> Samples = new()
     {
@@ -44,6 +47,8 @@ public sealed class EveryOptionIsReadTests
         ["agent.drain_timeout"] = ("\"45s\"", ""),
         ["agent.pgcm_clients"] = ("[\"10.0.0.5\", \"fd00::/8\"]", ""),
         ["agent.key_retry_interval"] = ("\"2s\"", ""),
+        ["virtual_address.ip"] = ("\"fd00::10\"", NodeWithPooler),
+        ["virtual_address.callback"] = ("[\"/bin/true\", \"-x\"]", "ip = \"10.0.0.10\"\n" + NodeWithPooler),
         ["agent.callback"] = ("[\"/bin/true\", \"-x\"]", ""),
         ["proxy.poll_interval"] = ("\"2m\"", ""),
         ["proxy.get_timeout"] = ("\"6s\"", ""),
@@ -238,7 +243,7 @@ public sealed class EveryOptionIsReadTests
         var lower = Leaves(standard)[PropertyPath(path)];
         var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients"
             or "backup.options" or "backup.recovery_settings"
-            or "rejoin.external_slots" or "postgres.allow_from" or "agent.callback" or "patroni.urls"
+            or "rejoin.external_slots" or "postgres.allow_from" or "agent.callback" or "patroni.urls" or "virtual_address.callback"
             || lower is "" or null
             ? []
             : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
@@ -339,7 +344,7 @@ public sealed class EveryOptionIsReadTests
         {
             "cluster" => property,
             "nodes" or "poolers" or "witnesses" or "notifications" => $"{Capitalised(section)}[0].{property}",
-            _ => $"{Capitalised(section)}.{property}",
+            _ => $"{string.Concat(section.Split('_').Select(Capitalised))}.{property}",
         };
     }
 

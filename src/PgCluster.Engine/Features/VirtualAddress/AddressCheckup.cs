@@ -24,7 +24,8 @@ internal static class AddressCheckup
                 _ => Problem(CheckStatus.Failed, $"{string.Join(" and ", holders)} each have the virtual address {ip}",
                     "restore the network between their agents"),
             },
-            .. await Task.WhenAll(nodes.Select(async node => Inspect(node) ?? (holders is [_] ? await TryAsync(cluster, node, token) : null))),
+            .. await Task.WhenAll(
+                nodes.Select(async node => Inspect(node) ?? (holders is [_] ? await TryAsync(cluster, node, token) : null))),
         ];
         return problems.Any(problem => problem is not null)
             ? problems.OfType<PreflightCheck>()
@@ -52,7 +53,8 @@ internal static class AddressCheckup
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !token.IsCancellationRequested)
         {
-            return Problem(CheckStatus.Warning, $"{node.Name} could not try the virtual address: {e.Message}", "check the agent log", node.Name);
+            return Problem(
+                CheckStatus.Warning, $"{node.Name} could not try the virtual address: {e.Message}", "check the agent log", node.Name);
         }
     }
 

@@ -65,7 +65,8 @@ internal sealed class AddressKeeper : IAddressAgent
         {
             var wake = _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
             var tenure = _tenure;
-            var delay = tenure.Record?.Node == Self ? await HoldAsync(tenure, cancellationToken) : await WatchAsync(tenure, cancellationToken);
+            var delay =
+                tenure.Record?.Node == Self ? await HoldAsync(tenure, cancellationToken) : await WatchAsync(tenure, cancellationToken);
             using var timer = _node.Time.CreateTimer(_ => wake.TrySetResult(), null, delay, Timeout.InfiniteTimeSpan);
             await wake.Task.WaitAsync(cancellationToken);
         }

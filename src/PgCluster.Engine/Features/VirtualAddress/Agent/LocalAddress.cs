@@ -97,7 +97,8 @@ internal sealed partial class LocalAddress(NodeContext node, IAddressHost host)
 
         if (isReplaced && _presence == Presence.Withdrawn)
         {
-            (Clients, _changedAt, _presence) = (host.ListClients() is [_, ..] last ? last : null, node.Time.GetTimestamp(), Presence.Absent);
+            (Clients, _changedAt, _presence) =
+                (host.ListClients() is [_, ..] last ? last : null, node.Time.GetTimestamp(), Presence.Absent);
             await host.CloseClientsAsync(cancellationToken);
         }
     });
