@@ -24,8 +24,8 @@ internal static class ClusterManagers
         _ => throw new ArgumentOutOfRangeException(nameof(config), config.Manager, "has no implementation"),
     };
 
-    public static IClusterStore OpenStore(ClusterConfig config, TimeProvider time, ILoggerFactory logs) =>
+    public static IClusterStore OpenStore(ClusterConfig config, TimeProvider time, ILoggerFactory logs, string? ownHost = null) =>
         config.Manager.Has(ManagerCapability.Agents)
-            ? new EtcdStore(StoreOptions.From(config), time, logs.CreateLogger<EtcdStore>())
+            ? new EtcdStore(StoreOptions.From(config, ownHost), time, logs.CreateLogger<EtcdStore>())
             : new MemoryStore(time);
 }

@@ -9,12 +9,14 @@ internal static class StoreOptions
 {
     /// <summary>Reads the password file too.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
-    internal static EtcdOptions From(ClusterConfig config)
+    internal static EtcdOptions From(ClusterConfig config, string? ownHost = null)
     {
         var etcd = config.Etcd;
         return new EtcdOptions
         {
             Endpoints = [.. etcd.Endpoints.Select(e => new Uri(e))],
+            OwnEndpoint = etcd.Endpoints.Select(e => new Uri(e))
+                .Where(url => url.DnsSafeHost.Equals(ownHost, StringComparison.OrdinalIgnoreCase)).ToArray() is [var own] ? own : null,
             Namespace = etcd.Namespace,
             User = etcd.User.Length > 0 ? etcd.User : null,
             ReadPassword = etcd.User.Length > 0 ? SecretFile.Reader(etcd.PasswordFile) : null,

@@ -1,4 +1,5 @@
 using Etcdserverpb;
+using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Grpc;
@@ -12,7 +13,9 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
 
     private readonly EtcdEndpoint[] _endpoints = [.. options.Endpoints.Select(endpoint => new EtcdEndpoint(endpoint, options, time))];
     private readonly EtcdLogin _login = new(options, time, log);
-    private int _current;
+    private readonly int _own = IndexOfOwn(options);
+    private int _current = Math.Max(0, IndexOfOwn(options));
+    private long _ownTriedAt = time.GetTimestamp();
 
     public EtcdOptions Options { get; } = options;
 
@@ -29,7 +32,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     /// <summary>Failed renewals of all leases of this client.</summary>
     public Episode RenewalTrouble { get; } = new(time);
 
-    /// <summary>The member that is spoken to now: the first one until it fails.</summary>
+    /// <summary>The member in use: this host's own, or else the first one, until it fails.</summary>
     public EtcdEndpoint Current => _endpoints[Volatile.Read(ref _current)];
 
     /// <summary>All members, as errors name them.</summary>
@@ -165,6 +168,27 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
 
     private string UserForErrors => Options.User is { } user ? $" of user '{user}'" : "";
 
+    private static int IndexOfOwn(EtcdOptions options) => options.Endpoints.ToList().FindIndex(url => url == options.OwnEndpoint);
+
+    /// <summary>Tests the own member beside the requests, so that none of them waits for a member that is still down.</summary>
+    private async Task ReturnToOwnMemberAsync()
+    {
+        if (_own >= 0 && Volatile.Read(ref _current) != _own && Time.GetElapsedTime(_ownTriedAt) > Options.Timeout)
+        {
+            _ownTriedAt = Time.GetTimestamp();
+
+            // A linearizable read fails on a member that has no leader or lags.
+            var request = new RangeRequest { Key = ByteString.CopyFromUtf8(Options.Namespace + "/"), CountOnly = true };
+            Task read = GrpcConnection.WithinAsync(
+                Options.TryTimeout, Time, call => _endpoints[_own].Keys.RangeAsync(request, call), HeadersFor(_login.Token), default);
+            await read.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (read.IsCompletedSuccessfully)
+            {
+                Volatile.Write(ref _current, _own);
+            }
+        }
+    }
+
     private static Metadata HeadersFor(string? token)
     {
         // A member without a leader says so at once, instead of keeping the call for seven seconds.
@@ -195,6 +219,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         {
             var answer = await call(endpoint, timeout);
             endpoint.Heard();
+            _ = ReturnToOwnMemberAsync();
             return answer;
         }
         catch (RpcException e)

@@ -8,6 +8,9 @@ internal sealed record EtcdOptions : GrpcConnectionOptions
     /// <summary>Client URLs of the members (http or https), the preferred one first.</summary>
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
+    /// <summary>The member on this host, which is used whenever it works; null for none. It saves a round trip for each request.</summary>
+    public Uri? OwnEndpoint { get; init; }
+
     /// <summary>Put before every key, also those of watches and locks; empty for none.</summary>
     public string Namespace { get; init; } = "";
 

@@ -24,7 +24,7 @@ internal static partial class ProxyHost
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
-        await using var store = ClusterManagers.OpenStore(config, time, logs);
+        await using var store = ClusterManagers.OpenStore(config, time, logs, pooler.Keeper.Host);
         await using var sites = new ClusterSites(config, store, time);
 
         // Each pooler has exactly one controller: the agent on a node, and its proxy elsewhere.

@@ -15,7 +15,8 @@ internal static class SuperviseHost
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
-        await using var store = new EtcdStore(StoreOptions.From(loaded.Config), time, logs.CreateLogger<EtcdStore>());
+        var ownHost = loaded.Config.Nodes.FirstOrDefault(node => node.Name == nodeName)?.Host;
+        await using var store = new EtcdStore(StoreOptions.From(loaded.Config, ownHost), time, logs.CreateLogger<EtcdStore>());
         await using var parts = new NodeParts(time, logs);
         INodeHost host = loaded.Config.Manager switch
         {

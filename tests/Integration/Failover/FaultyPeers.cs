@@ -5,6 +5,7 @@ using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Engine.Ports;
 using PgCluster.Engine.Replication;
 

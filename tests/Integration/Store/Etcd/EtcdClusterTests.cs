@@ -26,6 +26,25 @@ public sealed class EtcdClusterTests
     }
 
     [Fact]
+    [Trait("Run", "all")]
+    public async Task A_client_uses_its_own_member_whenever_that_works()
+    {
+        await using var server = await EtcdServer.StartAsync(members: 3);
+        var options = server.ClientOptions() with { OwnEndpoint = server.Members[2].ClientUrl };
+        await using var store = new EtcdStore(options, TimeProvider.System, NullLogger<EtcdStore>.Instance);
+        var own = store.Client.Endpoints[2];
+        Assert.Same(own, store.Client.Current);
+
+        await server.Members[2].KillAsync();
+        await UntilWrittenAsync(store, "/k", "1");
+        Assert.NotSame(own, store.Client.Current);
+
+        await server.StartMembersAsync();
+        await Poll.UntilAsync("the client returns", async () =>
+            await store.GetAsync("/k", Token) is not null && store.Client.Current == own);
+    }
+
+    [Fact]
     public async Task A_learner_as_the_first_endpoint_is_named_and_passed_over()
     {
         await using var server = await EtcdServer.StartAsync();
