@@ -77,7 +77,7 @@ internal sealed partial class LoginCheck(
                     return [.. OfOwnFiles(server, running, entries)];
                 }
 
-                var files = new LoginFiles(config, pooler, server, entries.Aliases);
+                var files = new LoginFiles(config, pooler, server, entries);
                 if (files.AreLoadedBy(running) || time.GetElapsedTime(began) > Patience)
                 {
                     return [.. OfGeneratedFiles(files, running)];

@@ -20,18 +20,17 @@ internal sealed class LoginFiles
     private readonly string _stem;
     private readonly Dictionary<string, string> _settings;
 
-    public LoginFiles(ClusterConfig config, PoolerConfig pooler, ServerLogins server, IReadOnlyDictionary<string, string> aliases)
+    public LoginFiles(ClusterConfig config, PoolerConfig pooler, ServerLogins server, PoolerEntries entries)
     {
         // An SQL role with the name of the console's user would become an administrator of PgBouncer.
         server = server with { Roles = [.. server.Roles.Where(role => role.Name != pooler.User)] };
-        Rules = new(server, aliases);
+        Rules = new(server, entries.Aliases);
         var (consoleUser, consoleRules) = ConsoleLogin(config, pooler);
         var users = $"; {Notice}\n{consoleUser}"
             + string.Concat(server.Roles.Select(role => UserLine(role.Name, role.Verifier)));
         var rules = $"# {Notice}\n{consoleRules}" + string.Concat(Rules.Translated.Select(rule => rule.Text + "\n"));
 
-        // PgBouncer applies the limit to each name of a database.
-        var named = server with { Databases = server.Databases + aliases.Count(alias => alias.Key != alias.Value) };
+        var named = server with { Databases = server.Databases + entries.SecondNames };
         var limit = FormattableString.Invariant($"max_db_connections = {PoolBudget.PerDatabase(named, config.Poolers.Count)}\n");
 
         var include = ProductionTemplate.LoginsFile(pooler);
@@ -53,7 +52,7 @@ internal sealed class LoginFiles
 
     /// <summary>The files for a PgBouncer that starts before its cluster has a primary. They admit only the console's user.</summary>
     public static LoginFiles Initial(ClusterConfig config, PoolerConfig pooler) =>
-        new(config, pooler, new(0, [], 0, 0), new Dictionary<string, string>());
+        new(config, pooler, new(0, [], 0, 0), new(null));
 
     /// <summary>A line of PgBouncer's auth_file.</summary>
     public static string UserLine(string role, string password) => $"{NewServerAccess.Quote(role)} {NewServerAccess.Quote(password)}\n";

@@ -67,8 +67,9 @@ internal sealed partial class LoginFollower(
         }
 
         _logins = await primary.ReadLoginsAsync(_logins?.Digest ?? "", cancellationToken) ?? _logins!;
-        var inputs = $"{_logins.Digest} {string.Join(',', entries.Aliases)} {SecretFile.Reader(pooler.PasswordFile)()}";
-        var files = _generated is { } last && last.Inputs == inputs ? last.Files : new(config, pooler, _logins, entries.Aliases);
+        var inputs =
+            $"{_logins.Digest} {string.Join(',', entries.Aliases)} {entries.SecondNames} {SecretFile.Reader(pooler.PasswordFile)()}";
+        var files = _generated is { } last && last.Inputs == inputs ? last.Files : new(config, pooler, _logins, entries);
         _generated = (inputs, files);
         if (files.Write())
         {

@@ -117,13 +117,21 @@ internal sealed partial class PgBouncerConsole
                 return;
             }
 
+            // PAUSE would also wait for a long query on a standby. The response to a second command shows that it has begun.
+            var readsElsewhere = (await ShowReadDatabasesAsync(source.Token))
+                .Any(reader => !shown.Any(database => (database.Host, database.Port) == (reader.Host, reader.Port)));
             var wasPausedByUs = _isPausedByUs;
             _isPausedByUs = true;
-            var answer = await connections.Global.QueryAsync("PAUSE", source.Token);
+            await connections.Global.SendAsync(readsElsewhere ? ["PAUSE", "SHOW VERSION"] : ["PAUSE"], source.Token);
+            var answer = await connections.Global.ReceiveAsync(source.Token);
             if (answer.Error is { } refusal)
             {
                 _isPausedByUs = wasPausedByUs;
                 await AcceptIfPausedAsync(refusal, source.Token);
+            }
+            else if (readsElsewhere)
+            {
+                await WaitUntilReleasedAsync(source.Token);
             }
 
             source.Token.ThrowIfCancellationRequested();

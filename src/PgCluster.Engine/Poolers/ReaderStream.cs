@@ -12,6 +12,7 @@ internal sealed partial class ReaderStream(
     private readonly Lock _sync = new();
     private WantedTarget? _wanted;
     private ClusterNode? _reader;
+    private IReadOnlyList<ClusterNode> _nodes = [];
 
     /// <summary>Ends without an exception when cancelled.</summary>
     public IAsyncEnumerable<WantedTarget> AddTo(IAsyncEnumerable<WantedTarget> targets, CancellationToken cancellationToken)
@@ -23,7 +24,12 @@ internal sealed partial class ReaderStream(
         {
             await foreach (var wanted in targets.WithCancellation(stop))
             {
-                Write(merged, () => _wanted = wanted);
+                // If the reader is the new primary, one reload changes both entries. A second one would meet the refilling pool.
+                Write(merged, () =>
+                {
+                    _wanted = wanted;
+                    _reader = Choose();
+                });
             }
         }
 
@@ -47,15 +53,18 @@ internal sealed partial class ReaderStream(
     {
         try
         {
-            return await observe(cancellationToken) is { } nodes
-                ? ReaderRule.Choose(nodes, pooler, _reader?.Name, config.Failover.MaxLag)
-                : null;
+            _nodes = await observe(cancellationToken) ?? [];
+            return Choose();
         }
         catch (PgClusterException)
         {
             return _reader;
         }
     }
+
+    private ClusterNode? Choose() => ReaderRule.Choose(
+        [.. _nodes.Where(node => node.Role != NodeRole.Standby || new PrimaryAddress(node.Host, node.Port) != _wanted?.Target?.Address)],
+        pooler, _reader?.Name, config.Failover.MaxLag);
 
     /// <summary>After a database move, the standbys of this cluster may no longer have the data, so reads follow the writes.</summary>
     private void Write(ChannelWriter<WantedTarget> merged, Action change)

@@ -40,7 +40,7 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
 
             // The template is the last file, so that an interrupted setup writes all of them again.
             Own(pooler.TemplateFile, model is null || GeneratedTemplate.Matches(model, ModelHost())
-                ? ProductionTemplate.Text(Config, pooler, version, follows)
+                ? ProductionTemplate.Text(Config, pooler, version, follows, model is null || GeneratedTemplate.HasReader(model))
                 : ListenAddress().Replace(model, "listen_addr = *")),
         ];
         plan.Write("pooler", files, stopFirst: HostRoles.PoolerUnit);
@@ -65,7 +65,8 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
             return null;
         }
 
-        var template = Own(pooler.TemplateFile, ProductionTemplate.Text(Config, pooler, await VersionAsync(cancellationToken), follows));
+        var (version, hasReader) = (await VersionAsync(cancellationToken), GeneratedTemplate.HasReader(text));
+        var template = Own(pooler.TemplateFile, ProductionTemplate.Text(Config, pooler, version, follows, hasReader));
         plan.Write("pooler", [template]);
         return template;
     }

@@ -11,10 +11,13 @@ internal static class GeneratedTemplate
     public static bool Follows(string text, PoolerConfig pooler) =>
         Settings(text).Contains($"%include {ProductionTemplate.LoginsFile(pooler)}");
 
+    public static bool HasReader(string text) => Settings(text).Any(line => line.Contains("{{.ReadHost}}", StringComparison.Ordinal));
+
     public static bool Matches(string text, HostRoles? host) => host?.Pooler is { } pooler
         && text.StartsWith(ProductionTemplate.Heading, StringComparison.Ordinal)
         && Versions.Any(version => Comparable(text, host.Config)
-            .SetEquals(Comparable(ProductionTemplate.Text(host.Config, pooler, version, Follows(text, pooler)), host.Config)));
+            .SetEquals(
+                Comparable(ProductionTemplate.Text(host.Config, pooler, version, Follows(text, pooler), HasReader(text)), host.Config)));
 
     public static HashSet<string> Settings(string text) =>
         [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => line is [not (';' or '#'), ..])];

@@ -113,7 +113,7 @@ public sealed class HostRuleTests
     public void A_template_of_the_previous_version_is_recognized_as_generated()
     {
         var host = new HostRoles(Documents.Of(3).Config, "pg1");
-        var previous = ProductionTemplate.Text(host.Config, host.Pooler!, "1.24.1").Split('\n')
+        var previous = ProductionTemplate.Text(host.Config, host.Pooler!, "1.24.1", hasReader: false).Split('\n')
             .Select(line => line.Split(" connect_query=")[0]);
 
         Assert.True(GeneratedTemplate.Matches(string.Join('\n', previous), host));

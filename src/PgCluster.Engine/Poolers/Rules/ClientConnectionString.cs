@@ -15,7 +15,8 @@ internal sealed record ClientLogin(string Database, string? User, string? CaFile
 }
 
 /// <summary>
-/// Builds a connection string with the virtual address, or else with all poolers. Its timeouts follow the leases, so that a client whose pooler's host is lost moves to
+/// Builds a connection string with the virtual address, or else with all poolers. Its timeouts follow the leases, so that a client whose
+/// pooler's host is lost moves to
 /// another pooler. None of them limits the duration of a statement.
 /// </summary>
 internal static class ClientConnectionString

@@ -13,6 +13,9 @@ internal static class ProductionTemplate
     public const string Heading =
         "; The proxy generates PgBouncer's configuration from the template. Edit the template, not the generated file.";
 
+    // A name has at most 63 characters, with its suffix.
+    private const int LongestReadDatabase = 60;
+
     /// <summary>The auth_file that the template names: userlist.txt in the directory of poolers.config_file.</summary>
     public static string AuthFile(PoolerConfig pooler) => BesideConfig(pooler, "userlist.txt");
 
@@ -28,11 +31,13 @@ internal static class ProductionTemplate
     /// The installed PgBouncer's version, for example 1.18.0. PgBouncer does not start with an unknown setting.
     /// </param>
     /// <param name="followsServer">False if an administrator maintains the databases, the user list and the rules.</param>
+    /// <param name="hasReader">False for a cluster that was created without the read-only entry, which could hide a database.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidConfiguration"/>: PgBouncer cannot serve postgres.database.
     /// </exception>
-    public static string Text(ClusterConfig config, PoolerConfig pooler, string version, bool followsServer = true) =>
-        string.Join('\n', Lines(config, pooler, version, followsServer)) + "\n";
+    public static string Text(ClusterConfig config, PoolerConfig pooler, string version, bool followsServer = true, bool hasReader =
+        true) =>
+        string.Join('\n', Lines(config, pooler, version, followsServer, hasReader)) + "\n";
 
     /// <summary>
     /// The configuration that PgBouncer runs with until the proxy knows the primary; it points to the first node. Without any database,
@@ -40,7 +45,7 @@ internal static class ProductionTemplate
     /// </summary>
     /// <inheritdoc cref="Text"/>
     public static string FirstConfig(ClusterConfig config, PoolerConfig pooler, string version, bool followsServer = true) =>
-        Text(config, pooler, version, followsServer)
+        Text(config, pooler, version, followsServer, hasReader: false)
         .Replace("{{.Host}}", config.Nodes[0].Host, StringComparison.Ordinal)
         .Replace("{{.Port}}", config.Nodes[0].Port.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
         .Replace("{{.Database}}", config.Postgres.Database, StringComparison.Ordinal);
@@ -60,13 +65,18 @@ internal static class ProductionTemplate
     /// <summary>True from PgBouncer 1.21 on, which can keep prepared statements in a transaction pool.</summary>
     public static bool KeepsPreparedStatements(string version) => PoolerSetup.IsAtLeast(version, 1, 21);
 
-    private static string[] Lines(ClusterConfig config, PoolerConfig pooler, string version, bool followsServer) =>
+    private static string[] Lines(ClusterConfig config, PoolerConfig pooler, string version, bool followsServer, bool hasReader) =>
     [
         Heading,
         "[databases]",
         "; With connect_query, PostgreSQL terminates the sessions of this pooler if its host is lost.",
         DatabaseKey(config.Postgres.Database) + " = host={{.Host}} port={{.Port}} dbname={{.Database}}"
             + NewClusterDefaults.ConnectQuery(config),
+        .. If(
+            followsServer && hasReader && config.Postgres.Database.Length <= LongestReadDatabase,
+            "; Follows a healthy standby, or the primary if there is none.",
+            config.Postgres.Database + "_ro = host={{.ReadHost}} port={{.ReadPort}} dbname={{.Database}}"
+                + NewClusterDefaults.ConnectQuery(config)),
         .. If(followsServer, "* = host={{.Host}} port={{.Port}}" + NewClusterDefaults.ConnectQuery(config)),
         "",
         "[pgbouncer]",
