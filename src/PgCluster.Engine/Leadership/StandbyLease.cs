@@ -315,6 +315,11 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     private async Task WithdrawAsync(string why, CancellationToken cancellationToken)
     {
+        lock (_sync)
+        {
+            _phase = Phase.InDoubt;
+        }
+
         if (await WriteAsync(() => NoGrants, cancellationToken))
         {
             lock (_sync)

@@ -61,6 +61,9 @@ internal sealed class SimulatedCluster
     /// <summary>True from a loss of data on a disk or in etcd until the cluster is healthy again.</summary>
     public bool HasLostState { get; set; }
 
+    /// <summary>A server that an operator has started while automatic failover was off. It may precede its lease.</summary>
+    public Postmaster? ManuallyStarted { get; set; }
+
     public IReadOnlyList<Node> Nodes { get; }
 
     public IReadOnlyList<PoolerSite> Poolers { get; }

@@ -74,6 +74,7 @@ internal static class ManualInterventions
         await scene.UntilAsync(() => server.Postmaster is null);
         await (scene.Dice.Chance(0.5) ? scene.HoldAsync() : Task.CompletedTask);
         _ = server.Postmaster ?? server.Spawn();
+        scene.Cluster.ManuallyStarted = scene.Cluster.LastLeader!.Unguarded ? server.Postmaster : null;
     }
 
     /// <summary>PostgreSQL exits at its next checkpoint. The operator later moves the damaged directory away.</summary>

@@ -14,6 +14,7 @@ internal static class SilenceScenarios
         Of("no-standby-lease-while-a-standby-is-down", LoseStandbyAsync),
         Of("restarted-agents-are-no-silence", RestartStandbysAsync),
         Of("long-outage-is-no-false-alarm", IsolateForLongAsync),
+        Of("standby-lease-returns-after-an-unconfirmed-withdrawal", LoseWithdrawalAsync),
     ];
 
     private static Regression Of(string name, Func<Scene, Task> run) => new(ClusterSetup.Shipped(), new(name, run));
@@ -86,6 +87,29 @@ internal static class SilenceScenarios
         await scene.WhileAsync("isolated", scene.HoldAsync);
         await scene.WaitAsync(Seconds(20), Seconds(21));
         await ExpectAsync(scene, FailoverTime.StandbyLease);
+    }
+
+    /// <summary>The cause of the withdrawal is over before the leader reaches etcd again.</summary>
+    private static async Task LoseWithdrawalAsync(Scene scene)
+    {
+        var (etcd, standby, withdrawn) = (scene.Cluster.Etcd, scene.Cluster["pg3"].Agent!.Process, new TaskCompletionSource());
+        etcd.Changed += _ =>
+        {
+            if (Grants() == 0)
+            {
+                withdrawn.TrySetResult();
+            }
+        };
+        standby.Freeze();
+        await withdrawn.Task;
+        standby.Thaw();
+        await scene.WhileAsync("cut-from-etcd", async () => await scene.World.Outside.After(Seconds(4)));
+        if (!await scene.World.UntilAsync(() => Grants() == 2, Seconds(90)))
+        {
+            scene.World.Fail("the leader relies on a standby lease that etcd does not have");
+        }
+
+        int? Grants() => StandbyLeaseRecord.FromJson(etcd.Get(StoreKeys.StandbyLease)?.Value)?.Grants.Count;
     }
 
     private static Task FreezeAsync(Scene scene, TimeSpan length) =>

@@ -42,7 +42,7 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
         {
             cluster.World.Fail($"{Violation.UnfencedPrimary}: {writer.Name} accepts writes while {leader} holds the leader lease");
         }
-        else if (cluster.Records.Deposed == writer.Name)
+        else if (cluster.Records.Deposed == writer.Name && writer.Server.Postmaster != cluster.ManuallyStarted)
         {
             cluster.World.Fail($"{Violation.UnfencedPrimary}: {writer.Name} accepts writes after its lease was released or revoked");
         }
