@@ -33,18 +33,19 @@ Describe 'A virtual address' -Tag Cluster -Skip:(-not (Test-Bed)) {
         $seen.Failover | Should -Be 'Succeeded while the report was Running'
     }
 
-    It 'moves after <_>, and resets the connections of every driver' -ForEach 'a power cut', 'an isolation', 'a reboot', 'a hung pooler, with IPv6' {
+    It 'moves after <_>, and resets the connections of every driver' -ForEach 'a power cut', 'an isolation', 'a reboot', 'a hung pooler, with IPv6', 'a removal' {
         $loss = $seen.Losses.$_
         $loss.Clients.Lost | Should -Be (@(0) * 9)
-        $loss.Clients.Where{ $_.Errors[0] -notmatch 'reset by peer|Connection reset|closed the connection|Broken pipe' }.Name | Should -BeNullOrEmpty
+        $loss.Clients.Where{ $_.Errors[0] -notmatch 'reset by peer|Connection reset|closed the connection|EOF detected|Broken pipe' }.Name | Should -BeNullOrEmpty
         $loss.After | Should -Be $loss.Shown
         $loss.Shown | Should -Not -Be $loss.Before
         $loss.Shown | Should -BeIn $loss.During
     }
 
-    It 'has one history entry for each move, and leaves a rebooting host in advance' {
+    It 'has one history entry for each move, and leaves a host before its reboot or removal' {
         $seen.History | Should -HaveCount 3
         $seen.History[0] | Should -Match 'is drained|is shutting down'
+        $seen.LastMove | Should -Match 'being removed'
     }
 
     It 'is changed by one edit, and calls the callback' {

@@ -13,6 +13,9 @@ internal sealed class GrpcAddressAgent(AddressAgent.AddressAgentClient agent) : 
     public async Task<AddressMessage> ExchangeAsync(AddressMessage message, CancellationToken cancellationToken) =>
         Read(await agent.ExchangeAsync(new() { Json = message.ToJson() }, cancellationToken: cancellationToken));
 
+    public async Task LeaveAsync(CancellationToken cancellationToken) =>
+        await agent.LeaveAsync(new(), cancellationToken: cancellationToken);
+
     public async Task<string?> TryAsClientAsync(CancellationToken cancellationToken) =>
         await agent.TryAsClientAsync(new(), cancellationToken: cancellationToken) is { Problem: [_, ..] problem } ? problem : null;
 }

@@ -26,7 +26,13 @@ internal sealed class AddressAgentService : AddressAgent.AddressAgentBase, IAsyn
     public override async Task<AddressDocument> Exchange(AddressDocument request, ServerCallContext context) =>
         new() { Json = (await _agent.ExchangeAsync(GrpcAddressAgent.Read(request), context.CancellationToken)).ToJson() };
 
-    public override async Task<TryAddressResponse> TryAsClient(TryAddressRequest request, ServerCallContext context) =>
+    public override async Task<AddressEmpty> Leave(AddressEmpty request, ServerCallContext context)
+    {
+        await _agent.LeaveAsync(context.CancellationToken);
+        return new();
+    }
+
+    public override async Task<TryAddressResponse> TryAsClient(AddressEmpty request, ServerCallContext context) =>
         new() { Problem = await _agent.TryAsClientAsync(context.CancellationToken) ?? "" };
 
     public async ValueTask DisposeAsync()

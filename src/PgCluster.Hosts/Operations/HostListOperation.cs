@@ -49,7 +49,7 @@ internal abstract class HostListOperation(HostRequest request, TimeProvider time
                 "keep that host powered off; if someone else may get its disk, run Update-PgCluster -NewCredentials");
         }
 
-        if (departure.Roles?.Pooler is { } pooler)
+        if (departure.Roles is { Pooler: { } pooler, MayHoldAddress: false })
         {
             yield return new("PoolerBeside", CheckStatus.Warning, $"pooler {pooler.Name} at {pooler.Host} is removed",
                 "give the applications the result of Get-PgConnectionString afterwards");

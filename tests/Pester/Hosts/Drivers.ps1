@@ -2,14 +2,14 @@
 # "sending" continues, "awaiting" runs a long query, and "idle" waits for a line of input. After that, or after an error, all continue.
 # They print "STATE ok ROW MILLISECONDS" or "STATE error MESSAGE".
 
-function Start-Driver([string] $Address, [string[]] $States) {
+function Start-Driver([string] $Server, [string[]] $States) {
     $ca, $id = "$PWD/application/ca.pem", [guid]::NewGuid().ToString('n')
     $commands = [ordered]@{
-        libpq  = '/usr/bin/python3', "$PSScriptRoot/Drivers/client.py", "postgresql://app@${Address}:6432/shop?sslmode=verify-full&sslrootcert=$ca"
+        libpq  = '/usr/bin/python3', "$PSScriptRoot/Drivers/client.py", "postgresql://app@${Server}:6432/shop?sslmode=verify-full&sslrootcert=$ca"
         jdbc   = 'java', '-XX:TieredStopAtLevel=1', '-cp', '/usr/share/java/postgresql.jar', "$PSScriptRoot/Drivers/Client.java",
-        "jdbc:postgresql://${Address}:6432/shop?sslmode=verify-full&sslrootcert=$ca&prepareThreshold=0"
+        "jdbc:postgresql://${Server}:6432/shop?sslmode=verify-full&sslrootcert=$ca&prepareThreshold=0"
         npgsql = @($Pwsh) + '-NoProfile', '-File', "$PSScriptRoot/Drivers/Client.ps1", "$(Split-Path (Get-PackedModule))/bin/deps",
-        "Host=${Address}:6432;Database=shop;Username=app;SSL Mode=VerifyFull;Root Certificate=$ca;No Reset On Close=true"
+        "Host=${Server}:6432;Database=shop;Username=app;SSL Mode=VerifyFull;Root Certificate=$ca;No Reset On Close=true"
     }
     foreach ($driver in $commands.Keys) {
         $log = New-Item "$env:BED/$id-$driver"
@@ -32,8 +32,8 @@ function Wait-Driver($Clients) {
 }
 
 # Runs an action under the clients, and waits until each commits again. Returns their errors, lost commits and longest waits.
-function Measure-Driver([string] $Address, [scriptblock] $Action, [string[]] $States = ('sending', 'awaiting', 'idle')) {
-    $clients = Start-Driver $Address $States
+function Measure-Driver([string] $Server, [scriptblock] $Action, [string[]] $States = ('sending', 'awaiting', 'idle')) {
+    $clients = Start-Driver $Server $States
     foreach ($client in $clients) {
         Wait-Until { (Get-DriverLine $client ok) ?? (Get-DriverLine $client error | ForEach-Object { throw $_ }) } "$($client.Driver) to connect"
     }
@@ -48,7 +48,7 @@ function Measure-Driver([string] $Address, [scriptblock] $Action, [string[]] $St
     $null = Invoke-AsPostgres "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
     foreach ($client in $clients) {
         $commits = Get-DriverLine $client ok
-        $stored = psql -XAtc "SELECT id FROM writes WHERE writer = '$($client.Log.Name)-$($client.State)'" (Get-Uri $Address)
+        $stored = psql -XAtc "SELECT id FROM writes WHERE writer = '$($client.Log.Name)-$($client.State)'" (Get-Uri $Server)
         $times = @($began) + ([long[]]($commits -replace '^\d+ ') -gt $began)
         [pscustomobject]@{
             Name       = "$($client.Driver) $($client.State)"

@@ -79,8 +79,10 @@ $null = Update-PgCluster
 $seen.Drift = @(Get-Drift)
 Measure-Loss 'a hung pooler, with IPv6' { ssh $holder 'pkill -STOP pgbouncer' } { ssh $holder 'pkill -CONT pgbouncer' }
 $seen.Events = $seen.Losses[-1].Before, (Get-Holder) | ForEach-Object { ssh $_ tail -n 1 /tmp/events }
-$address = '10.0.0.10'
-$seen.FormerAddress = @(Get-Holder)
+$seen.FormerAddress = & { $address = '10.0.0.10'; @(Get-Holder) }
+Move-Primary ($hosts -ne (Get-Holder))[0]
+Measure-Loss 'a removal' { Remove-PgClusterNode $holder -Uninstall }
+$seen.LastMove = (Get-PgClusterHistory | Where-Object Kind -EQ move-address)[0].Why
 
-ssh pg01 'systemctl stop pgcluster-address.socket "pgcluster-address@*"'
-Wait-Until { ($seen.WithoutHelper = @(Get-Problem) -match '^VirtualAddress Failed: pg01') } 'a check to fail'
+ssh (Get-PgClusterNode | Where-Object Name -NE (Get-Holder)).Name 'systemctl stop pgcluster-address.socket "pgcluster-address@*"'
+Wait-Until { ($seen.WithoutHelper = @(Get-Problem) -match '^VirtualAddress Failed') } 'a check to fail'

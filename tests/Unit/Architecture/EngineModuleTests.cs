@@ -20,7 +20,7 @@ public sealed partial class EngineModuleTests
         ["Delegation"] = ["Maintenance", "Settings"],
         ["Maintenance"] = ["Archive"],
         ["MajorUpgrade"] = ["Backups", "Delegation", "Maintenance", "Settings"],
-        ["Membership"] = ["Maintenance", "Settings"],
+        ["Membership"] = ["Maintenance", "Settings", "VirtualAddress"],
         ["Notifications"] = ["Backups", "Events"],
         ["Settings"] = ["Maintenance"],
     };

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Membership;
@@ -15,6 +16,12 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
                 LeavePolicyAsync, undo: ("allow it to be a synchronous standby again", RevertAsync));
         }
 
+        Step("address", "move the virtual address to another node", [.. AddressCheckup.HoldersIn(facts.View).Intersect([request.Name])],
+            Options.FollowTimeout, async token =>
+            {
+                await Peers.Address(request.Name).LeaveAsync(token);
+                return "";
+            });
         Step(
             "remove", $"remove {request.Name} from the node list in etcd", [request.Name], Config.Etcd.Timeout, LeaveAsync,
             pointOfNoReturn: true);

@@ -9,6 +9,8 @@ internal sealed class VirtualAddressFeature : Feature
 {
     public override IEnumerable<string> Keys => [AddressRecord.Key];
 
+    public override IEnumerable<(string Name, string[] Consequences)> Causes => [("PoolerAnswers", [AddressCheckup.Name])];
+
     /// <summary>Gives an agent its ports. Call it before the agent runs, if the cluster has a virtual address.</summary>
     /// <param name="console">The node's pooler; null for none.</param>
     public static IAddressAgent Attach(AgentLoop agent, IAddressHost host, IPoolerConsole? console) =>

@@ -9,6 +9,7 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 internal sealed class AddressKeeper : IAddressAgent
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Absence = TimeSpan.FromMinutes(1);
 
     private readonly NodeContext _node;
     private readonly IAddressHost _host;
@@ -17,7 +18,7 @@ internal sealed class AddressKeeper : IAddressAgent
     private readonly Lock _sync = new();
     private volatile Tenure _tenure;
     private volatile TaskCompletionSource _wake = new();
-    private volatile bool _isLeaving;
+    private long? _leftAt;
     private AddressTiming _timing;
 
     public AddressKeeper(NodeContext node, IAddressHost host, IPoolerConsole? console)
@@ -37,10 +38,12 @@ internal sealed class AddressKeeper : IAddressAgent
         IsPrimary = _node.Status is { Role: NodeRole.Primary, State: NodeState.Running },
         IsDrained = _node.SuspendedNodes.GetValueOrDefault(Self)?.HandsOver == true,
         LacksPrimary = Fitness.LacksPrimary,
-        Fault = _isLeaving ? "it is shutting down" : Fitness.Fault ?? Local.Fault,
+        Fault = IsLeaving ? "it is shutting down or being removed" : Fitness.Fault ?? Local.Fault,
     };
 
     private string Self => _node.Self.Name;
+
+    private bool IsLeaving => _leftAt is { } at && Age(at) < Absence;
 
     private long Now => _node.Time.GetTimestamp();
 
@@ -72,15 +75,16 @@ internal sealed class AddressKeeper : IAddressAgent
         }
     }
 
-    /// <summary>Passes the address on, and waits until its new holder has this host's last clients.</summary>
     public async Task LeaveAsync(CancellationToken cancellationToken)
     {
-        _isLeaving = true;
+        _leftAt = Now;
         if (Local.IsHeld || Local.Clients is not null)
         {
             var began = Now;
             await _node.Time.WaitWhileAsync(
                 () => (Local.IsHeld || !_tenure.WasActive) && Age(began) < LeaveTimeout, AddressTiming.Heartbeat, cancellationToken);
+
+            // The response to the new holder's next message has this host's last clients.
             await Task.Delay(AddressTiming.Heartbeat, _node.Time, cancellationToken);
         }
     }
@@ -121,7 +125,7 @@ internal sealed class AddressKeeper : IAddressAgent
         {
             tenure.DoubtedAt = null;
         }
-        else if (Age(tenure.DoubtedAt ??= Now) >= after || _isLeaving)
+        else if (Age(tenure.DoubtedAt ??= Now) >= after || IsLeaving)
         {
             Appoint(tenure, best.Node, why, cancellationToken);
         }
