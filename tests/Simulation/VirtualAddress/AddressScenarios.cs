@@ -15,6 +15,7 @@ internal static class AddressScenarios
         Moves("agent-killed", Seconds(12)), Moves("host-lost", Seconds(2), nodes: 2), Moves("isolated", Seconds(2), nodes: 5),
         Of("address-leaves-a-pooler-that-stays-down", StopPoolerAsync),
         Of("address-leaves-a-pooler-that-misses-a-failover", MissFailoverAsync),
+        new(ClusterSetup.Shipped().WithVirtualAddress(), new("address-moves-through-a-node-without-a-pooler", MoveIndirectlyAsync)),
         Of("address-leaves-a-drained-node", DrainAsync),
         Of("address-leaves-before-its-host-shuts-down", ShutDownAsync),
         Stays("planned-failover"), Stays("rolling-restart"), Stays("postmaster-killed"), Stays("agent-reloaded"), Stays("agent-restarted"),
@@ -80,6 +81,14 @@ internal static class AddressScenarios
         scene.Cluster.Primary!.Server.Kill("by the fault");
         return ExpectMoveAsync(scene, Seconds(50));
     });
+
+    private static async Task MoveIndirectlyAsync(Scene scene)
+    {
+        scene = scene with { Victim = scene.Cluster.Address.Holders.Single() };
+        var other = scene.Others.Single(node => node.Pooler is not null);
+        await scene.Cluster.Operator.FailOverAsync(new() { Target = other.Name });
+        await NetworkFaults.WhileCutAsync(scene, scene.Victim, [other], () => ExpectMoveAsync(scene, Seconds(20)));
+    }
 
     private static Task DrainAsync(Scene scene) => AllowingMovesAsync(scene, 1, async () =>
     {

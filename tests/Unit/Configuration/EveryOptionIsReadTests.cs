@@ -7,7 +7,8 @@ namespace PgCluster.Tests.Unit.Configuration;
 public sealed class EveryOptionIsReadTests
 {
     const string NodeWithPooler =
-        "[[nodes]]\nname = 'a'\nhost = '127.0.0.1'\n[[poolers]]\nname = 'a'\nhost = '127.0.0.1'\nnode = 'a'";
+        "[[nodes]]\nname = 'a'\nhost = '127.0.0.1'\nagent = '127.0.0.1:1'\nhttp = '127.0.0.1:2'\n"
+        + "[[poolers]]\nname = 'a'\nhost = '127.0.0.1'\nnode = 'a'";
 
     /// <summary>A non-default TOML value for each option, and any other lines that the value requires.</summary>
     static readonly Dictionary<string, (string Value, string Also)> Samples = new()

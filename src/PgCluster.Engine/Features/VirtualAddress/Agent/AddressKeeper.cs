@@ -50,7 +50,7 @@ internal sealed class AddressKeeper : IAddressAgent
     public Task<AddressMessage> ExchangeAsync(AddressMessage message, CancellationToken cancellationToken)
     {
         Receive(message);
-        return Task.FromResult(Describe(withClients: !Local.IsHeld));
+        return Task.FromResult(Describe(withClients: !Local.IsHeld) with { Callers = _peers.NoteCaller(message.Sender, _timing.Timeout) });
     }
 
     public Task<string?> TryAsClientAsync(CancellationToken cancellationToken) => _host.TryAsClientAsync(cancellationToken);
@@ -110,7 +110,8 @@ internal sealed class AddressKeeper : IAddressAgent
 
         _peers.Send(Describe(withClients: true), _timing.Timeout, cancellationToken);
         _ = _store.UpdateAsync(record, needsReports: !isInContact, _timing.Suspicion, cancellationToken);
-        var others = _peers.Within(_timing.Timeout).Select(peer => peer.Sender);
+        var peers = _peers.Within(_timing.Timeout);
+        var others = peers.Select(peer => peer.Sender).Concat(peers.SelectMany(peer => peer.Callers ?? []));
         ConsiderHandover(tenure, others.UnionBy(isInContact ? [] : reports ?? [], other => other.Node), cancellationToken);
         return AddressTiming.Heartbeat;
     }

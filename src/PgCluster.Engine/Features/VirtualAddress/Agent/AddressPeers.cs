@@ -8,6 +8,7 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 internal sealed class AddressPeers(NodeContext node, Action<AddressMessage> receive)
 {
     private readonly ConcurrentDictionary<string, (AddressMessage Message, long AskedAt)> _responses = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (AddressStatus Status, long At)> _callers = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, (string[] Clients, long At)> _delivered = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, (Task Task, AddressRecord? Record)> _requests = new(StringComparer.Ordinal);
 
@@ -17,6 +18,17 @@ internal sealed class AddressPeers(NodeContext node, Action<AddressMessage> rece
         .. node.Others.Select(name => _responses.GetValueOrDefault(name))
             .Where(response => response.Message is not null && node.Time.GetElapsedTime(response.AskedAt) < age).Select(r => r.Message),
     ];
+
+    /// <summary>Notes the sender of a request, and returns the other senders within this time.</summary>
+    public AddressStatus[] NoteCaller(AddressStatus caller, TimeSpan age)
+    {
+        _callers[caller.Node] = (caller, node.Time.GetTimestamp());
+        return
+        [
+            .. node.Others.Except([caller.Node]).Select(name => _callers.GetValueOrDefault(name))
+                .Where(call => call.Status is not null && node.Time.GetElapsedTime(call.At) < age).Select(call => call.Status),
+        ];
+    }
 
     /// <summary>Sends a message to each agent that has answered the last one, and a new appointment to all.</summary>
     public void Send(AddressMessage message, TimeSpan timeout, CancellationToken cancellationToken)

@@ -20,4 +20,8 @@ internal sealed record AddressStatus(string Node)
 /// <param name="Record">The latest appointment that the sender knows; null for none.</param>
 /// <param name="HearsHolder">True if the sender has recently heard from the holder, or is an active holder.</param>
 /// <param name="Clients">The clients of a present or former holder, as host:port; null if there is no news.</param>
-internal sealed record AddressMessage(AddressStatus Sender, AddressRecord? Record, bool HearsHolder, string[]? Clients) : IJsonRecord;
+internal sealed record AddressMessage(AddressStatus Sender, AddressRecord? Record, bool HearsHolder, string[]? Clients) : IJsonRecord
+{
+    /// <summary>In a response: the nodes that have recently called the sender. The holder may not reach them itself.</summary>
+    public AddressStatus[]? Callers { get; init; }
+}
