@@ -4,7 +4,7 @@
 set -euo pipefail
 
 cache=/var/cache/pgcluster-hosts
-image=$cache/$1-5
+image=$cache/$1-6
 mkdir -p $cache
 exec 9>$cache/lock
 flock 9
@@ -18,7 +18,7 @@ if [ ! -d "$image" ]; then
         "$1" "$new"/root
     cp /etc/resolv.conf /etc/hosts "$new"/root/etc/
     chroot "$new"/root sh -ec 'apt-get clean; apt-get update; apt-get install -y --download-only postgresql pgbouncer etcd-server etcd-client pgbackrest
-        apt-get install -y --download-only --no-install-recommends patroni python3-etcd locales "^postgresql-[0-9]+-ip4r$"'
+        apt-get install -y --download-only --no-install-recommends haproxy patroni python3-etcd locales "^postgresql-[0-9]+-ip4r$"'
     mv "$new"/root/var/cache/apt/archives/*.deb "$new"/repository
     bash "$(dirname "$0")/repository.sh" "$new"/repository
     echo 'deb [trusted=yes] file:/opt/repository ./' >"$new"/root/etc/apt/sources.list
