@@ -211,7 +211,7 @@ internal static class StorageFaults
         void Replace()
         {
             // A documented limit: only the votes keep an unfenced primary from committing, and an older disk forgets its vote.
-            if (files is not null && scene.Others.Any(node => node.Guard.HasMissedDeadline && node.Server.AcceptsWrites))
+            if (files is not null && scene.Others.Any(node => node.Guard.HasMissedDeadline && node.Server.Postmaster is not null))
             {
                 return;
             }
