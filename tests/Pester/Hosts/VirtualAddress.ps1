@@ -74,7 +74,7 @@ $seen.History = (Get-PgClusterHistory | Where-Object Kind -EQ move-address).Why
 $address = 'fd00::10'
 ip address add fd00::1/64 dev br0 nodad
 $hosts | ForEach-Object { ssh $_ "ip address add fd00::1$($_[-1])/64 dev eth0 nodad" }
-(Get-Content shop/cluster.toml) -replace '^ip = .*', "ip = 'FD00:0::10'`ncallback = ['/bin/sh', '-c', 'echo `$0 `$* >>/tmp/events']" | Set-Content shop/cluster.toml
+(Get-Content shop/cluster.toml) -replace '^ip = .*', "ip = 'FD00:0::10'`ncallback = ['/bin/sh', '-c', 'echo `$* >>/tmp/events', 'callback']" | Set-Content shop/cluster.toml
 $null = Update-PgCluster
 $seen.Drift = @(Get-Drift)
 Measure-Loss 'a hung pooler, with IPv6' { ssh $holder 'pkill -STOP pgbouncer' } { ssh $holder 'pkill -CONT pgbouncer' }
