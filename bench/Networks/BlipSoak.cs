@@ -7,9 +7,9 @@ namespace PgCluster.Bench.Networks;
 /// <param name="AsynchronousAfterFailover">True if that happened before the cluster had recovered from a failover.</param>
 internal sealed record SoakResult(
     int Faults, int Failovers, int LostCommits, double AsynchronousSeconds, bool AsynchronousAfterFailover, double LongestWaitSeconds,
-    int ClientErrors, string? FailoverTimeReason)
+    int ClientErrors, int AddressMoves, string? FailoverTimeReason)
 {
-    public bool Passed => this is { Failovers: <= 1, LostCommits: 0, AsynchronousAfterFailover: false };
+    public bool Passed => this is { Failovers: <= 1, AddressMoves: <= 1, LostCommits: 0, AsynchronousAfterFailover: false };
 }
 
 /// <summary>Interrupts the network and freezes hosts for up to 4 s at random, while the network between the hosts loses packets.</summary>
@@ -27,6 +27,7 @@ internal sealed class BlipSoak(Bed bed, OurCluster cluster, Random random)
         bed.Switch.RoundTrip = TimeSpan.FromMilliseconds(2);
         await bed.UntilAsync("the cluster is healthy", async () => await cluster.FindHealthyPrimaryAsync() is not null);
         var (first, faults) = (_latest = await cluster.Client.GetClusterAsync(bed.Token), 0);
+        var earlierMoves = await CountAddressMovesAsync();
         await using var clients = await Clients.StartAsync(bed, cluster);
         var routes = await clients.MeasureAsync(async () =>
         {
@@ -45,7 +46,20 @@ internal sealed class BlipSoak(Bed bed, OurCluster cluster, Random random)
         return new(
             faults, _latest.Timeline - first.Timeline, await clients.CountLostCommitsAsync(), _asynchronous.Elapsed.TotalSeconds,
             _wasAsynchronousAfterFailover, routes.Max(route => route.Seconds), routes.Sum(route => route.Errors),
-            _latest.FailoverTimeReason);
+            await CountAddressMovesAsync() - earlierMoves, _latest.FailoverTimeReason);
+    }
+
+    /// <summary>Reads the agents' logs, because the history may lack a move while etcd was unavailable.</summary>
+    private async Task<int> CountAddressMovesAsync()
+    {
+        var logs = await Task.WhenAll(
+            cluster.Nodes.Select(node => bed.RunAsync("ssh", node, "journalctl -o short-unix -u pgcluster-supervise")));
+        var holders = logs.SelectMany(log => log.Split('\n'))
+            .Where(line => line.Contains("acquired the virtual address", StringComparison.Ordinal))
+            .Order(StringComparer.Ordinal).Select(line => line.Split(' ')[1]).ToList();
+        return holders.Count > 0
+            ? holders.Zip(holders.Skip(1)).Count(pair => pair.First != pair.Second)
+            : throw new InvalidOperationException("no agent has logged the virtual address");
     }
 
     private Task InterruptAsync(TimeSpan at)

@@ -7,7 +7,7 @@ namespace PgCluster.Bench.Networks;
 /// <param name="Seconds">The longest time between two commits of any client.</param>
 internal sealed record DisturbanceResult(string Disturbance, double Seconds, int Errors, int Failovers, int AllowedFailovers);
 
-/// <summary>Single faults of etcd, the network and the application's host, at a round trip of 2 ms.</summary>
+/// <summary>Single faults of the primary, etcd, the network and the application's host, at a round trip of 2 ms.</summary>
 internal sealed class Disturbances(Bed bed, OurCluster cluster)
 {
     private const string Etcd = "$(systemctl show -P MainPID etcd)";
@@ -27,6 +27,8 @@ internal sealed class Disturbances(Bed bed, OurCluster cluster)
                 + "-c \"SELECT pg_logical_emit_message(true, 'bench', repeat('x', 15000000))\"");
             await CrashAsync();
         });
+        await MeasureAsync(clients, "the primary hangs", 1, () => bed.RunAsync("ssh", _primary, "pkill -STOP -x postgres"));
+        await MeasureAsync(clients, "crash, and loss of the new primary's host a second after its promotion", 2, LoseSuccessorAsync);
         await MeasureAsync(clients, "all etcd members stall for 15 s", 0, () => StallEtcdAsync(15));
         await MeasureAsync(clients, "crash while etcd stalls for 5 s", 1, () => Task.WhenAll(StallEtcdAsync(5), CrashAsync()));
         await MeasureAsync(clients, "crash while the application's host is isolated for 5 s", 1,
@@ -52,7 +54,7 @@ internal sealed class Disturbances(Bed bed, OurCluster cluster)
     public async Task LoseLockHolderAsync()
     {
         const string Lock = "BEGIN; SELECT pg_advisory_xact_lock(1)";
-        var pooler = cluster.Routes.Single(route => route.Driver == ClientDriver.Npgsql).ConnectionString;
+        var pooler = cluster.Routes.Last(route => route.Driver == ClientDriver.Npgsql).ConnectionString;
         await using var holder = new NpgsqlConnection($"{pooler};Pooling=false;Password={cluster.Password}");
         await holder.OpenAsync(bed.Token);
         await using var locking = new NpgsqlCommand(Lock, holder);
@@ -87,6 +89,17 @@ internal sealed class Disturbances(Bed bed, OurCluster cluster)
     {
         await Task.Delay(1000, bed.Token);
         await bed.CrashAsync(_primary, cluster.DataDirectory);
+    }
+
+    private async Task LoseSuccessorAsync()
+    {
+        await CrashAsync();
+        var successor = _primary;
+        await bed.UntilAsync("a standby is promoted", async () => (successor = (await ReadAsync()).Primary ?? _primary) != _primary);
+        await Task.Delay(1000, bed.Token);
+        await bed.RunAsync("bed", "cut", successor);
+        await Task.Delay(15000, bed.Token);
+        await bed.RunAsync("bed", "boot", successor);
     }
 
     private async Task StallEtcdAsync(int seconds) => await Task.WhenAll(

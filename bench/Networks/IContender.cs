@@ -12,13 +12,16 @@ internal interface IContender
     /// <summary>The password of the role app.</summary>
     string Password { get; }
 
-    /// <summary>The connection strings of the clients. Each list of hosts begins with the first node.</summary>
+    /// <summary>The connection strings of the clients: two names with three each. The first is for libpq.</summary>
     IReadOnlyList<Route> Routes { get; }
 
     Task CreateAsync();
 
     /// <summary>The primary if all standbys stream and the fastest failover is possible; otherwise null.</summary>
     Task<string?> FindHealthyPrimaryAsync();
+
+    /// <summary>The node whose loss costs the clients most.</summary>
+    Task<string> FindVictimAsync();
 
     Task FailOverAsync(string from, string to);
 }

@@ -3,7 +3,7 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Bench.Networks;
 
-/// <summary>What New-PgCluster installs, with backups, and with one more pooler on the application's host.</summary>
+/// <summary>What New-PgCluster installs, with backups, a virtual address, and one more pooler on the application's host.</summary>
 internal sealed class OurCluster(Bed bed) : IContender, IAsyncDisposable
 {
     public const string ApplicationHost = "pg04";
@@ -28,14 +28,15 @@ internal sealed class OurCluster(Bed bed) : IContender, IAsyncDisposable
         await bed.RunAsync(File.Exists(own) ? own : "pwsh", "-NoProfile", "-NonInteractive", "-Command", $"""
             $ErrorActionPreference, $ConfirmPreference = 'Stop', 'None'
             Import-Module '{Bed.Repository}/artifacts/module/PgCluster'
-            New-PgCluster shop -Node {string.Join(',', Nodes)} -AllowFrom 10.0.0.0/24 -BackupRepository /mnt/backup/shop
+            New-PgCluster shop -Node {string.Join(',', Nodes)} -AllowFrom 10.0.0.0/24 -BackupRepository /mnt/backup/shop `
+                -VirtualAddress 10.0.0.10
             Add-PgClusterNode {ApplicationHost} -Install -PoolerOnly
             """);
         Client = ClusterConnection.Open("shop/cluster.toml");
         Routes =
         [
-            await RouteAsync("the nodes' poolers", ClientDriver.Libpq, Nodes),
-            .. await Task.WhenAll(Enum.GetValues<ClientDriver>().Select(d => RouteAsync("the application's pooler", d, [ApplicationHost]))),
+            .. await RoutesAsync("the virtual address", []),
+            .. await RoutesAsync("the application's pooler", [ApplicationHost]),
         ];
     }
 
@@ -48,6 +49,8 @@ internal sealed class OurCluster(Bed bed) : IContender, IAsyncDisposable
             ? cluster.Primary
             : null;
 
+    public async Task<string> FindVictimAsync() => (await Client.GetClusterAsync(bed.Token)).VirtualAddressHolder!;
+
     public async Task FailOverAsync(string from, string to)
     {
         var report = await (await Client.PrepareAsync(new FailoverRequest { Target = to }, bed.Token)).RunAsync(null, bed.Token);
@@ -59,6 +62,7 @@ internal sealed class OurCluster(Bed bed) : IContender, IAsyncDisposable
 
     public ValueTask DisposeAsync() => Client?.DisposeAsync() ?? ValueTask.CompletedTask;
 
-    private async Task<Route> RouteAsync(string name, ClientDriver driver, IReadOnlyList<string> poolers) =>
-        new(name, driver, (await Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, poolers, bed.Token)).Text);
+    private Task<Route[]> RoutesAsync(string name, IReadOnlyList<string> poolers) =>
+        Task.WhenAll(Enum.GetValues<ClientDriver>().Select(async driver => new Route(
+            name, driver, (await Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, poolers, bed.Token)).Text)));
 }
