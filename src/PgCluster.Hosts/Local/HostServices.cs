@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Hosts;
@@ -15,6 +16,9 @@ internal sealed class HostServices(HostPlan plan)
         host.Witness is null ? null : HostFile.DropIn(HostRoles.ObserverUnit, HostTexts.ObserverUnit(host.Name)),
         host.RunsEtcd ? EtcdService.DropIn : null,
         host.Pooler is null ? null : HostFile.DropIn(HostRoles.PoolerUnit, HostTexts.PoolerUnit),
+        host.Pooler is null || !OperatingSystem.IsLinux()
+            ? null
+            : new(PoolerTlsGroups.Path, PoolerTlsGroups.Text(SafeEvpPKeyHandle.OpenSslVersion)),
     }.OfType<HostFile>();
 
     public async Task PlanAsync(CancellationToken cancellationToken)

@@ -20,7 +20,7 @@ internal static class HostTexts
     /// <summary>With Debian's Type=notify, the start of etcd waits for a quorum, and the agent's start would wait with it.</summary>
     public static string EtcdUnit => Lines([.. AlwaysRestarted, "Type=exec"]);
 
-    public static string PoolerUnit => Lines([.. AlwaysRestarted, "LimitNOFILE=65536"]);
+    public static string PoolerUnit => Lines([.. AlwaysRestarted, "LimitNOFILE=65536", $"Environment=OPENSSL_CONF={PoolerTlsGroups.Path}"]);
 
     public static string AgentEnvironment => Lines("# Variables of PgCluster's units.", "PGCLUSTER_LOG_FORMAT=text");
 
