@@ -41,12 +41,18 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
             : null;
     }
 
-    /// <summary>True if a server presents a certificate that is not valid for this name.</summary>
-    public async Task<bool> LacksNameAsync(HostPort address, string name, CancellationToken cancellationToken)
+    /// <summary>Why a server's certificate cannot be accepted for this name; null if it can, or the server has no TLS.</summary>
+    public async Task<string?> WhyNotValidForAsync(HostPort address, string name, CancellationToken cancellationToken)
     {
-        var errors = SslPolicyErrors.None;
-        await ReadAsync(CertificateExpiry.Postgres, address, () => new() { TargetHost = name }, cancellationToken, e => errors = e);
-        return errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch);
+        SslPolicyErrors? errors = null;
+        var served = await ReadAsync(
+            CertificateExpiry.Postgres, address, () => new() { TargetHost = name }, cancellationToken, e => errors = e);
+        return errors?.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) switch
+        {
+            true => "is not valid",
+            null when served is not null => "was not presented in time",
+            _ => null,
+        };
     }
 
     private static async Task<bool> StartTlsAsync(NetworkStream stream, CancellationToken cancellationToken)

@@ -82,8 +82,8 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
         }
 
         return pooler is not null && await new ServedCertificates(config.Postgres.ConnectTimeout, time)
-            .LacksNameAsync(new(pooler.Host, pooler.Port), Ip, cancellationToken)
-            ? $"the pooler's certificate is not valid for the virtual address {Ip}"
+            .WhyNotValidForAsync(new(pooler.Host, pooler.Port), Ip, cancellationToken) is { } why
+            ? $"the pooler's certificate {why} for the virtual address {Ip}"
             : null;
     }
 

@@ -82,8 +82,8 @@ internal sealed class MetricsEndpoint(
         text.Gauge("pgcluster_slot_xmin_age", "Age in transactions of the oldest xmin or catalog_xmin of a replication slot.",
             status?.Slots.Max(s => s.XminAge) ?? 0);
         text.Gauge("pgcluster_suspended", "1 while the node is out of service.", node.IsSuspended ? 1 : 0);
-        text.Gauge("pgcluster_virtual_address", "1 while this node has the virtual address.", Report?.VirtualAddress?.Holds == true
-            ? 1 : 0);
+        text.Gauge(
+            "pgcluster_virtual_address", "1 while this node has the virtual address.", Report?.VirtualAddress?.Holds == true ? 1 : 0);
         text.Gauge("pgcluster_store_reachable", "1 while this daemon holds a valid lease in etcd.", node.StoreReachable ? 1 : 0);
         if (status is { Role: NodeRole.Primary, State: NodeState.Running })
         {
