@@ -19,6 +19,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("host-applications", "HostApplications"),
         new("failover", "Failover"),
         new("together", "Together"),
+        new("host-together", "HostTogether"),
         new("hosts", "Hosts"),
         new("virtual-address", "VirtualAddress"),
         new("fencing", "Dependencies", "Fencing"),
