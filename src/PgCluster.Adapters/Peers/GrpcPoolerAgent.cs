@@ -37,8 +37,8 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
     public Task<bool> FinishAsync(string leaseId, CancellationToken cancellationToken) =>
         ResumeOursAsync(new ResumePoolerRequest { Pooler = pooler, LeaseId = leaseId, ForGood = true }, cancellationToken);
 
-    public Task<bool> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken) =>
-        OrPgcmAsync(false, () => ConfirmOursAsync(target, cancellationToken), p => p.ConfirmTargetAsync(cancellationToken));
+    public Task<bool> ConfirmTargetAsync(PoolerTarget target, string? endsPause, CancellationToken cancellationToken) =>
+        OrPgcmAsync(false, () => ConfirmOursAsync(target, endsPause, cancellationToken), p => p.ConfirmTargetAsync(cancellationToken));
 
     public async Task<int> DropStraysAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
@@ -105,14 +105,15 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
     private async Task<bool> ResumeOursAsync(ResumePoolerRequest request, CancellationToken cancellationToken) =>
         (await keeper.ResumeAsync(request, cancellationToken: cancellationToken)).Resumed;
 
-    private async Task<bool> ConfirmOursAsync(PoolerTarget target, CancellationToken cancellationToken)
+    private async Task<bool> ConfirmOursAsync(PoolerTarget target, string? endsPause, CancellationToken cancellationToken)
     {
         var request = new ConfirmTargetRequest
         {
             Pooler = pooler,
             Host = target.Address.Host,
             Port = target.Address.Port,
-            InsteadOf = target.InsteadOf ?? ""
+            InsteadOf = target.InsteadOf ?? "",
+            EndsPause = endsPause ?? "",
         };
         await keeper.ConfirmTargetAsync(request, cancellationToken: cancellationToken);
         return true;

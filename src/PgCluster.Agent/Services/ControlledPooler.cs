@@ -78,8 +78,8 @@ internal sealed class ControlledPooler : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until the pooler reports that each of its databases points to the target.</summary>
-    public async Task<TimeSpan> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken)
+    /// <summary>See <see cref="IPoolerAgent.ConfirmTargetAsync"/>.</summary>
+    public async Task<TimeSpan> ConfirmTargetAsync(PoolerTarget target, string endsPause, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
         while (true)
@@ -87,6 +87,7 @@ internal sealed class ControlledPooler : IAsyncDisposable
             var databases = await _console.ShowDatabasesAsync(cancellationToken);
             if (target.DescribeMismatches(databases).Length == 0)
             {
+                Keeper.BeginResume(endsPause);
                 return _time.GetElapsedTime(began);
             }
 

@@ -61,7 +61,7 @@ internal sealed class PoolerKeeperService(IReadOnlyList<ControlledPooler> pooler
     {
         WaitedMs = (await Find(request.Pooler).ConfirmTargetAsync(
             new PoolerTarget(new PrimaryAddress(request.Host, request.Port), null, request.InsteadOf.Length > 0 ? request.InsteadOf : null),
-            context.CancellationToken)).TotalMilliseconds,
+            request.EndsPause, context.CancellationToken)).TotalMilliseconds,
     };
 
     public override async Task<DropStraysResponse> DropStrays(DropStraysRequest request, ServerCallContext context) => new()

@@ -18,6 +18,9 @@ internal sealed class AutomaticFailover
     // A pooler on a failed host never responds, and the next election must not wait for it.
     private static readonly TimeSpan AbortResumeTimeout = TimeSpan.FromMilliseconds(250);
 
+    // A hung server will not shut down. This is the time for the pause to reach the poolers.
+    private static readonly TimeSpan HungStopTimeout = TimeSpan.FromMilliseconds(100);
+
     private readonly NodeContext _node;
     private readonly NodeStepDown _stepDown;
     private readonly PrimaryRecovery _recovery;
@@ -95,7 +98,7 @@ internal sealed class AutomaticFailover
     /// <summary>
     /// Steps 1 and 2 for <see cref="NodeAction.StepAside"/>: the server cannot serve clients, and a standby can replace it.
     /// </summary>
-    public Task StepAsideAsync(NodeSituation situation)
+    public Task StepAsideAsync(NodeSituation situation, bool isHung)
     {
         if (situation.IsBeingFenced)
         {
@@ -104,7 +107,7 @@ internal sealed class AutomaticFailover
         }
 
         _ = _pause.Apply(s => s.StepDown(_node.Lease.Term!));
-        return _stepDown.RunAsync(situation.Unfit!);
+        return _stepDown.RunAsync(situation.Unfit!, isHung ? HungStopTimeout : null);
     }
 
     /// <summary>Steps 1 and 2 when the node shuts down. A node that is not the leader only stops its server.</summary>
@@ -252,7 +255,13 @@ internal sealed class AutomaticFailover
         }
 
         report.Promoted(promotion);
-        report.Resumed(await _pause.Apply(s => s.PromotionDone(lost.Term)));
+        var resuming = _pause.Apply(s => s.PromotionDone(lost.Term));
+        if (ballot.State.Operation is { State: DecisionState.Promoted } earlier && earlier.Target == lost.Node)
+        {
+            _ = _pause.EndSupersededAsync(earlier.Id);
+        }
+
+        report.Resumed(await resuming);
         await report.WriteAsync(cancellationToken);
     }
 

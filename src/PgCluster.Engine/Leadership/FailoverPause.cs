@@ -43,6 +43,24 @@ internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig co
         }
     }
 
+    /// <summary>
+    /// Ends the pause of a planned failover whose target this node has replaced. That operation would wait in vain for the poolers to
+    /// point to its target.
+    /// </summary>
+    public async Task EndSupersededAsync(string operation)
+    {
+        using var limit = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
+        try
+        {
+            var poolers = await contacts.FindAsync(limit.Token);
+            await poolers.ResumeOnAsync(poolers.Names, self, operation, limit.Token);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // The pause of an unreachable pooler expires.
+        }
+    }
+
     private static async Task<string> UntilPausedAsync(PromotionPause pause)
     {
         await pause.WaitUntilPausedAsync();

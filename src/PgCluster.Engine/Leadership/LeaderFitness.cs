@@ -18,6 +18,9 @@ internal sealed class LeaderFitness(NodeContext node)
     // How often this node has stepped aside since it was last a healthy primary or a standby of another leader.
     private int _stepAsides;
 
+    /// <summary>True if <see cref="StepDownRule.HangDeadline"/> applied to the latest probe.</summary>
+    public bool IsHung { get; private set; }
+
     /// <summary>
     /// Evaluates a round's probe. Returns why another node should become the leader; null if this node is not the leader or should remain
     /// it.
@@ -27,6 +30,16 @@ internal sealed class LeaderFitness(NodeContext node)
         var healthy = node.IsHealthy(node.Self.Name);
         var serves = node.Lease.IsHeld && server is { Role: NodeRole.Primary, State: NodeState.Running };
         var deadline = node.Lease.IsHeld ? StepDownRule.Deadline(server, node.Config) : null;
+        var hangDeadline = server is { Role: NodeRole.Primary, State: NodeState.Unknown } && node.LastProbeTimedOut
+            ? StepDownRule.HangDeadline(node.FailoverTime, node.Config.Health)
+            : null;
+        IsHung = hangDeadline < deadline;
+        if (IsHung)
+        {
+            // The probe has already taken longer than the interval between two rounds.
+            deadline = hangDeadline;
+            node.Wake();
+        }
 
         // No round gets here while an operation has the server stopped, so only the process id shows that it was restarted.
         (_servingSince, _postmaster) = (server.PostmasterPid == _postmaster ? _servingSince : null, server.PostmasterPid);

@@ -13,6 +13,9 @@ internal sealed class NodeLeader(
     /// </summary>
     public (PostgresStatus Server, SynchronousPolicyRecord? Policy)? LastServing { get; private set; }
 
+    /// <summary>The timestamp at which this agent last promoted its server; null for never.</summary>
+    public long? PromotedAt { get; set; }
+
     /// <summary>
     /// Acquires the lease for a server that is or was the primary. Returns false if another node holds it, etcd has changed, or the server
     /// lacks WAL.

@@ -124,6 +124,7 @@ internal sealed class NodePromotion(
         }
 
         var promoted = node.Time.GetElapsedTime(began);
+        leader.PromotedAt = node.Time.GetTimestamp();
 
         // Clients are waiting, so publish in one write and without another probe.
         var now = node.Status = before with

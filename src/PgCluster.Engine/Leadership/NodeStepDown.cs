@@ -18,7 +18,8 @@ internal sealed class NodeStepDown(NodeContext node)
     /// Stops a server that must not run as the primary. Tries a fast shutdown first, and kills the server if that is too slow.
     /// </summary>
     /// <param name="why">The cause, which is recorded in etcd.</param>
-    public Task RunAsync(string why) => StopAndReleaseAsync(why, null, node.Jobs.CancelAsync(why));
+    public Task RunAsync(string why, TimeSpan? stopTimeout = null) =>
+        StopAndReleaseAsync(why, null, node.Jobs.CancelAsync(why), stopTimeout: stopTimeout);
 
     /// <summary>Like <see cref="RunAsync"/>, for use inside a job, which cannot wait for its own cancellation.</summary>
     /// <param name="isRepeat">True if the history already has an entry for this series of failures.</param>
@@ -50,12 +51,12 @@ internal sealed class NodeStepDown(NodeContext node)
         await node.Lease.ReleaseAsync(why, CancellationToken.None);
     }
 
-    private async Task StopAndReleaseAsync(string why, string? term, Task jobEnded, bool isRepeat = false)
+    private async Task StopAndReleaseAsync(string why, string? term, Task jobEnded, bool isRepeat = false, TimeSpan? stopTimeout = null)
     {
         NodeLog.SteppingDown(node.Logger, why);
         node.Intend(i => i.Stop());
         var (began, how) = (node.History.Now, "stopped");
-        using var limit = new CancellationTokenSource(CleanStopTimeout, node.Time);
+        using var limit = new CancellationTokenSource(stopTimeout ?? CleanStopTimeout, node.Time);
         try
         {
             // Wait for the cancelled job. Otherwise a start job could launch its postmaster after the stop.

@@ -24,6 +24,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     // The record that the standbys may act on, and the time from which its current lease counts.
     private StandbyLeaseRecord? _binding;
     private StandbyLeaseTiming _timing = new(node.Config.Leader.StandbyLease);
+    private SilenceRecord _silenceRecord = SilenceRecord.Empty;
     private FailoverTime? _wanted;
     private long _renewedAt;
     private Phase _phase;
@@ -46,6 +47,8 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     }
 
     private bool AwaitsHandoff => _handoffAt != long.MinValue && node.Time.GetElapsedTime(_handoffAt) < node.Config.Leader.Ttl;
+
+    private bool IsNewlyPromoted => leader.PromotedAt is { } at && node.Time.GetElapsedTime(at) < node.Config.Health.FailoverTimeout;
 
     // The standbys use the lease only for a failover that loses no commit.
     private bool IsSynchronous => leader.LastServing is { Policy.Count: > 0, Server.DurabilityGaps: null or [] };
@@ -97,11 +100,6 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     /// <summary>Takes the state that a round has read. A restore of etcd can bring back a record that was withdrawn.</summary>
     public void Observe(ClusterState state)
     {
-        string[] available =
-        [
-            .. node.Others.Where(name => node.IsHealthy(name) != false
-                && leader.LastServing?.Server.Standbys.Any(standby => standby.Name == name && standby.State == "streaming") == true),
-        ];
         lock (_sync)
         {
             if (state.StandbyLease is { } recorded && recorded.Term == node.Lease.Term
@@ -110,12 +108,28 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
                 _phase = Phase.InDoubt;
             }
 
-            _wanted = FailoverTimeRule.Decide(node.Config, node.Self.Name, available, state.Silences, node.Time.GetUtcNow());
+            _silenceRecord = state.Silences;
+            Decide();
+        }
+    }
+
+    private void Decide()
+    {
+        lock (_sync)
+        {
+            string[] available = [.. node.Others.Where(name => node.IsHealthy(name) != false && (Streams(name) || IsExpected(name)))];
+            _wanted = FailoverTimeRule.Decide(node.Config, node.Self.Name, available, _silenceRecord, node.Time.GetUtcNow());
             node.FailoverTime = !_wanted.UsesStandbyLease || (_binding is not null && IsWanted)
                 ? _wanted
                 : FailoverTimeRule.WithoutLease(node.Config, FailoverTime.LeaderTtl, WhyUnused());
         }
     }
+
+    private bool Streams(string name) =>
+        leader.LastServing?.Server.Standbys.Any(standby => standby.Name == name && standby.State == "streaming") == true;
+
+    /// <summary>After a failover, a node whose agent has responded is about to rejoin.</summary>
+    private bool IsExpected(string name) => IsNewlyPromoted && _renewals.ContainsKey(name) && !node.IsSuspended(name);
 
     private string WhyUnused() => this switch
     {
@@ -135,6 +149,11 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         {
             ForgetEndedTerm();
             ReportFreeze();
+            if (IsNewlyPromoted)
+            {
+                Decide();
+            }
+
             var isRenewing = IsPossible || _phase != Phase.Withdrawn;
             if (isRenewing)
             {

@@ -53,6 +53,9 @@ internal abstract class AgentContext(
         }
     }
 
+    /// <summary>True if the server did not answer the last probe within postgres.connect_timeout.</summary>
+    public bool LastProbeTimedOut { get; private set; }
+
     /// <summary>Called with each probe of a server that belongs to the cluster. It must not block.</summary>
     public Action<PostgresStatus>? Probed { get; set; }
 
@@ -75,7 +78,12 @@ internal abstract class AgentContext(
 
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
     {
-        var status = Status = Complete(await server.ProbeAsync(cancellationToken));
+        var began = time.GetTimestamp();
+        var probed = await server.ProbeAsync(cancellationToken);
+
+        // A timer can fire early.
+        LastProbeTimedOut = probed.State == NodeState.Unknown && time.GetElapsedTime(began) > Config.Postgres.ConnectTimeout * 0.9;
+        var status = Status = Complete(probed);
         if (PostgresVersions.Warning(PostgresVersions.MajorOf(status.ServerVersion)) is { } warning && warning != _versionWarning)
         {
             _versionWarning = warning;

@@ -74,7 +74,7 @@ internal sealed class NodeActions(
                 break;
             case NodeAction.StepAside:
                 fitness.SteppedAside();
-                await failover.StepAsideAsync(situation);
+                await failover.StepAsideAsync(situation, fitness.IsHung);
                 break;
             case NodeAction.Elect:
                 failover.BeginElection(state, stopping);

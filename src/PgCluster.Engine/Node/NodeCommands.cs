@@ -369,7 +369,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// </summary>
     private async Task ReturnAfterAsync(string operationId, TimeSpan expiry, CancellationToken cancellationToken)
     {
-        await Task.Delay(expiry, _node.Time, cancellationToken);
+        await Task.WhenAny(Task.Delay(expiry, _node.Time, cancellationToken), UntilReplacedAsync(operationId, cancellationToken)).Unwrap();
         while (_node.Intent.StoppedFor == operationId)
         {
             try
@@ -410,6 +410,32 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             {
                 NodeLog.Defect(_node.Logger, e);
                 await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Returns shortly after the operation has promoted its target. If the operation then stalls because that target is lost, the next
+    /// primary needs this standby.
+    /// </summary>
+    private async Task UntilReplacedAsync(string operationId, CancellationToken cancellationToken)
+    {
+        for (var isPromoted = false; ;)
+        {
+            await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken);
+            if (isPromoted || _node.Intent.StoppedFor != operationId)
+            {
+                return;
+            }
+
+            try
+            {
+                isPromoted = await _node.Store.GetOperationAsync(cancellationToken) is { State: DecisionState.Promoted } decision
+                    && decision.Id == operationId;
+            }
+            catch (PgClusterException)
+            {
+                // The rounds report an unavailable etcd.
             }
         }
     }

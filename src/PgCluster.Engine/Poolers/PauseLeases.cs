@@ -20,6 +20,7 @@ internal sealed class PauseLeases(
     public static readonly TimeSpan Longest = TimeSpan.FromDays(1);
 
     private const int FinishedKept = 64;
+    private const string ResumeRequested = "a resume was requested";
 
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan FirstRetry = TimeSpan.FromMilliseconds(100);
@@ -104,7 +105,7 @@ internal sealed class PauseLeases(
                     throw HeldByAnother(hold);
                 }
 
-                ending = BeginEnd(hold, "a resume was requested");
+                ending = BeginEnd(hold, ResumeRequested);
             }
         }
 
@@ -120,6 +121,18 @@ internal sealed class PauseLeases(
         }
 
         return false;
+    }
+
+    /// <summary>Ends the pause with this id in the background. Any other pause stays.</summary>
+    public void BeginResume(string? id)
+    {
+        lock (_sync)
+        {
+            if (_hold is { } hold && hold.Lease.Id == id)
+            {
+                BeginEnd(hold, ResumeRequested);
+            }
+        }
     }
 
     /// <summary>

@@ -91,7 +91,7 @@ internal sealed class PoolerGroup
         IReadOnlyCollection<string> poolers, NodeConfig primary, string leaseId, CancellationToken cancellationToken) =>
         AtOnce.EachAsync(poolers, async name =>
         {
-            await Keeper(name).ConfirmTargetAsync(new(new PrimaryAddress(primary.Host, primary.Port)), cancellationToken);
+            await Keeper(name).ConfirmTargetAsync(new(new PrimaryAddress(primary.Host, primary.Port)), null, cancellationToken);
             await ResumeAsync(name, leaseId, cancellationToken);
         });
 
@@ -133,7 +133,7 @@ internal sealed class PoolerGroup
     /// <summary>Waits until each pooler confirms that it points to the target. Returns those whose controller cannot check that.</summary>
     public Task<IReadOnlyList<string>> ConfirmTargetAsync(
         IReadOnlyCollection<string> poolers, PoolerTarget target, CancellationToken cancellationToken) =>
-        WhichAsync(poolers, async name => !await Keeper(name).ConfirmTargetAsync(target, cancellationToken));
+        WhichAsync(poolers, async name => !await Keeper(name).ConfirmTargetAsync(target, null, cancellationToken));
 
     private static async Task<IReadOnlyList<string>> WhichAsync(IReadOnlyCollection<string> poolers, Func<string, Task<bool>> question)
     {

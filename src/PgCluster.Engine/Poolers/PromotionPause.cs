@@ -82,7 +82,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         using (var asking = CancellationTokenSource.CreateLinkedTokenSource(limit.Token))
         {
             // If the pooler confirms the target, do not wait for etcd, which is busy now.
-            var confirmed = pause.Keeper.ConfirmTargetAsync(target, asking.Token);
+            var confirmed = pause.Keeper.ConfirmTargetAsync(target, endsPause: _leaseId, asking.Token);
             await Task.WhenAny(confirmed, current);
             try
             {

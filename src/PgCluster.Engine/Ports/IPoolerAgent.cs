@@ -40,7 +40,11 @@ internal interface IPoolerAgent
     /// Waits until the pooler confirms that its databases point to the target. Returns false if its controller cannot check that; the
     /// pooler may then still point elsewhere.
     /// </summary>
-    Task<bool> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken);
+    /// <param name="endsPause">
+    /// The id of a pause that the controller then ends, which saves the clients a round trip. The caller must still resume: only that
+    /// reports a failure, and an older controller ignores the id.
+    /// </param>
+    Task<bool> ConfirmTargetAsync(PoolerTarget target, string? endsPause, CancellationToken cancellationToken);
 
     /// <summary>
     /// Called after the primary has failed. After a short delay, drops the server connections that still wait for a server other than

@@ -190,7 +190,8 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
         public Task<PoolerRestart> RestartAsync(bool mayDrop, bool planOnly, CancellationToken cancellationToken) =>
             inner.RestartAsync(mayDrop, planOnly, cancellationToken);
 
-        public Task<bool> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken) =>
-            faults.DoAsync("repoint", () => inner.ConfirmTargetAsync(target, cancellationToken));
+        // The pause stays, as with an older controller, so that a test can make the resume fail.
+        public Task<bool> ConfirmTargetAsync(PoolerTarget target, string? endsPause, CancellationToken cancellationToken) =>
+            faults.DoAsync("repoint", () => inner.ConfirmTargetAsync(target, null, cancellationToken));
     }
 }

@@ -50,7 +50,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         await AssertPausedAsync(bouncer, false);
 
         // pgcm's proxy does not report when it has repointed the pooler.
-        Assert.False(await keeper.ConfirmTargetAsync(new PoolerTarget(new PrimaryAddress("10.0.0.2", 5432)), Token));
+        Assert.False(await keeper.ConfirmTargetAsync(new PoolerTarget(new PrimaryAddress("10.0.0.2", 5432)), null, Token));
         Assert.Equal(["pause 30 300", "resume"], agent.Calls.Where(c => c != "health_check"));
     }
 

@@ -34,8 +34,8 @@ public sealed class SeedTests
         var counts = (await Simulator.RunAsync("round-trips")).Trim().Split('\n').Select(line => line.Split(' '))
             .ToDictionary(words => words[0], words => double.Parse(words[1], CultureInfo.InvariantCulture));
 
-        Assert.InRange(counts["planned"], 5, 12.7);
-        Assert.InRange(counts["crash"], 5, 10);
+        Assert.InRange(counts["planned"], 5, 11.7);
+        Assert.InRange(counts["crash"], 5, 9);
         Assert.InRange(counts["lost-host"], 5, 13.7);
     }
 

@@ -8,6 +8,10 @@ internal static class DowntimeScenarios
 {
     private static readonly TimeSpan Quickly = Seconds(3.5);
 
+    // When a new primary is lost, and how long writes may then stop. At first it has no standby lease.
+    private static readonly (TimeSpan From, TimeSpan To, TimeSpan Outage) Unsettled = (Ms(0.1), Ms(500), Seconds(13));
+    private static readonly (TimeSpan From, TimeSpan To, TimeSpan Outage) Settled = (Seconds(1.5), Seconds(4), Seconds(4));
+
     private static readonly ClusterSetup NewCluster = ClusterSetup.Shipped();
 
     public static IEnumerable<Regression> All =>
@@ -16,6 +20,12 @@ internal static class DowntimeScenarios
         Of("isolated-primary-is-replaced-quickly", scene =>
             NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, () => ExpectNewPrimaryAsync(scene))),
         Of("crash-right-after-the-standbys-agents-have-restarted", CrashAfterRestartsAsync),
+        Of("hung-primary-is-replaced-quickly", HangAsync),
+        Of("short-hang-keeps-the-primary", scene => scene.SparingPrimaryAsync(
+            () => scene.WhileAsync("server-hangs", async () => await scene.WaitAsync(Seconds(3), Seconds(4))))),
+        Of("successor-lost-before-the-crashed-primary-rejoins", scene => LoseSuccessorAsync(scene, CrashAndRejoinSlowly, Settled)),
+        Of("successor-lost-after-a-planned-failover", scene => LoseSuccessorAsync(scene, FailOver, Settled)),
+        Of("successor-lost-during-a-planned-failover", scene => LoseSuccessorAsync(scene, FailOver, Unsettled)),
         Of("stalled-agent-keeps-its-primary", StallAgentAsync),
         Of("one-isolated-standby-revokes-nothing", scene => scene.SparingPrimaryAsync(
             () => NetworkFaults.WhileCutAsync(scene, scene.Victim, [scene.Cluster["pg2"]], scene.HoldAsync))),
@@ -49,6 +59,36 @@ internal static class DowntimeScenarios
         }
 
         await scene.HoldAsync();
+    }
+
+    private static Task HangAsync(Scene scene) =>
+        scene.WhileAsync("server-hangs", () => ExpectCommitAsync(scene, scene.Victim, Seconds(7)));
+
+    private static void FailOver(Scene scene) => _ = scene.Cluster.Operator.FailOverAsync(new());
+
+    private static void CrashAndRejoinSlowly(Scene scene)
+    {
+        scene.Victim.Server.RecoveryTime = Seconds(2.5);
+        scene.Victim.Server.Kill("by the fault");
+    }
+
+    private static async Task LoseSuccessorAsync(Scene scene, Action<Scene> replace, (TimeSpan From, TimeSpan To, TimeSpan Outage) loss)
+    {
+        replace(scene);
+        await scene.UntilAsync(() => scene.Others.Any(n => n.Server.AcceptsWrites));
+        var successor = scene.Cluster.Primary!;
+        await scene.WaitAsync(loss.From, loss.To);
+        await HostFaults.WhileOffAsync(successor, () => ExpectCommitAsync(scene, successor, loss.Outage));
+    }
+
+    private static async Task ExpectCommitAsync(Scene scene, Node lost, TimeSpan limit)
+    {
+        var (since, poolers) = (scene.World.Now, scene.Cluster.Nodes.Where(n => n != lost && n.Pooler is not null).ToList());
+        await scene.UntilAsync(() => poolers.TrueForAll(n => n.Pooler!.LastServed > since + Ms(500)));
+        if (scene.World.Now - since > limit)
+        {
+            scene.World.Fail($"writes have stopped for {(scene.World.Now - since).TotalSeconds:0.0} s");
+        }
     }
 
     private static Task StallAgentAsync(Scene scene) => scene.SparingPrimaryAsync(async () =>

@@ -37,7 +37,7 @@ internal sealed class SimulatedKeeper : IPoolerAgent
 
     public Task<bool> FinishAsync(string leaseId, CancellationToken cancellationToken) => Leases.FinishAsync(leaseId, cancellationToken);
 
-    public async Task<bool> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken)
+    public async Task<bool> ConfirmTargetAsync(PoolerTarget target, string? endsPause, CancellationToken cancellationToken)
     {
         var wait = Ms(1);
         while (target.DescribeMismatches(await _console.ShowDatabasesAsync(cancellationToken)).Length > 0)
@@ -45,6 +45,7 @@ internal sealed class SimulatedKeeper : IPoolerAgent
             await _agent.After(wait = wait < Ms(100) ? wait * 1.2 : wait);
         }
 
+        Leases.BeginResume(endsPause);
         return true;
     }
 

@@ -118,7 +118,7 @@ public sealed class FailoverRunTests : IDisposable
     {
         var events = new List<string>();
         var webServes = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        _keepers["app"].ConfirmTargetAsync(default!, Token).ReturnsForAnyArgs(
+        _keepers["app"].ConfirmTargetAsync(default!, default, Token).ReturnsForAnyArgs(
             _ => throw new PgClusterException(Reason.PoolerUnreachable, "it is late"),
             async _ =>
             {
@@ -155,7 +155,7 @@ public sealed class FailoverRunTests : IDisposable
         };
         var webServes = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _keepers["web"].ResumeAsync(default, Token).ReturnsForAnyArgs(_ => webServes.TrySetResult());
-        _keepers["app"].ConfirmTargetAsync(default!, Token).ReturnsForAnyArgs(async c =>
+        _keepers["app"].ConfirmTargetAsync(default!, default, Token).ReturnsForAnyArgs(async c =>
         {
             // The slow pooler waits until the other one serves, which proves that it does not delay that one.
             await webServes.Task.WaitAsync(TimeSpan.FromSeconds(20), Token);
@@ -339,7 +339,7 @@ public sealed class FailoverRunTests : IDisposable
         };
         var keeper = _keepers[pooler] = Substitute.For<IPoolerAgent>();
         keeper.GetAsync(Token).ReturnsForAnyArgs(info);
-        keeper.ConfirmTargetAsync(default!, Token).ReturnsForAnyArgs(true);
+        keeper.ConfirmTargetAsync(default!, default, Token).ReturnsForAnyArgs(true);
         _peers.Pooler(pooler, info.Keeper).Returns(keeper);
         Put(StoreKeys.Poolers + pooler, PoolerRegistration.ToJson(info));
         Put(StoreKeys.Proxies + pooler, new ProxyReport(pooler, 1, "10.0.0.1:5432", null, "1").ToJson());

@@ -85,7 +85,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
                 "/master/", new LockHolder("ann@db", "database move of orders to db.new:5432/orders"),
                 _config.Failover.LockTtl, _config.Failover.LockTimeout, Arg.Any<CancellationToken>());
             _keeper.PauseAsync(Lease, "ann@db", _config.Failover.PauseTimeout, _config.Failover.PauseExpiry, Arg.Any<CancellationToken>());
-            _keeper.ConfirmTargetAsync(new PoolerTarget(new PrimaryAddress("db.new", 5432), "orders"), Arg.Any<CancellationToken>());
+            _keeper.ConfirmTargetAsync(new PoolerTarget(new PrimaryAddress("db.new", 5432), "orders"), null, Arg.Any<CancellationToken>());
             _keeper.ResumeAsync(Lease, Arg.Any<CancellationToken>());
         });
     }
@@ -102,7 +102,8 @@ public sealed class PoolerRouteTests : IAsyncDisposable
         await route.SwitchAsync(Token);
 
         Assert.Equal([null], _written);
-        await _keeper.Received(1).ConfirmTargetAsync(new PoolerTarget(new PrimaryAddress("10.0.0.1", 5432)), Arg.Any<CancellationToken>());
+        await _keeper.Received(1)
+            .ConfirmTargetAsync(new PoolerTarget(new PrimaryAddress("10.0.0.1", 5432)), null, Arg.Any<CancellationToken>());
     }
 
     [Theory]

@@ -12,6 +12,17 @@ internal static class StepDownRule
     public static bool IsUnreachable(bool? healthy, TimeSpan servingFor, HealthConfig config) =>
         healthy == false && servingFor > config.FailoverTimeout;
 
+    /// <summary>
+    /// How long a primary may leave all probes unanswered; null if <see cref="Deadline"/> applies. The standby lease shows that the host
+    /// is not overloaded and that a failover loses nothing, so the server gets as long as a frozen host. An operator who has raised
+    /// health.failover_timeout expects longer stalls.
+    /// </summary>
+    public static TimeSpan? HangDeadline(FailoverTime? failoverTime, HealthConfig config) =>
+        failoverTime is { UsesStandbyLease: true } && new StandbyLeaseTiming(failoverTime.Length).Patience is var patience
+        && patience < config.FailoverTimeout && config.FailoverTimeout <= new HealthConfig().FailoverTimeout
+            ? patience
+            : null;
+
     /// <summary>How long a leader's server may stay in this state; null for a state without a deadline.</summary>
     public static TimeSpan? Deadline(PostgresStatus server, ClusterConfig config) => server switch
     {

@@ -245,7 +245,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             var isRepointed = false;
             try
             {
-                if (!await Poolers.Keeper(name).ConfirmTargetAsync(Destination, cancellationToken))
+                if (!await Poolers.Keeper(name).ConfirmTargetAsync(Destination, endsPause: Plan.Id, cancellationToken))
                 {
                     unconfirmed.Add(name);
                 }
