@@ -245,8 +245,8 @@ internal static class ConfigSchema
             { "probe_timeout", Duration(), h => h.ProbeTimeout, (h, v) => h with { ProbeTimeout = v },
                 "Timeout of one round of probes of all nodes." },
             { "failover_timeout", Duration(), h => h.FailoverTimeout, (h, v) => h with { FailoverTimeout = v },
-                "Time that a node counts as healthy after a successful probe. Also the time that a primary may hang before it is "
-                    + "replaced." },
+                "Time that a node counts as healthy after a successful probe. Also the longest time that a primary may hang before "
+                    + "it is replaced." },
             { "observer_timeout", Duration(OneSecond), h => h.ObserverTimeout, (h, v) => h with { ObserverTimeout = v },
                 "Time after its last probe at which a health observer no longer counts in the vote." },
             { "quorum", Choice<QuorumRule>(), h => h.Quorum, (h, v) => h with { Quorum = v },

@@ -160,7 +160,7 @@ public sealed class FailoverRunTests : IDisposable
             // The slow pooler waits until the other one serves, which proves that it does not delay that one.
             await webServes.Task.WaitAsync(TimeSpan.FromSeconds(20), Token);
             Put(StoreKeys.Proxies + "app", new ProxyReport("app", 1, "10.0.0.1:5432", "app.ini, line 7", "1").ToJson());
-            await Task.Delay(Timeout.Infinite, c.ArgAt<CancellationToken>(1));
+            await Task.Delay(Timeout.Infinite, c.ArgAt<CancellationToken>(2));
             return true;
         });
 

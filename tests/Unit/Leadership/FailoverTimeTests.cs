@@ -34,6 +34,17 @@ public sealed class FailoverTimeTests
     }
 
     [Theory]
+    [InlineData(1.5, FailoverTime.StandbyLease, 10, 4.5)]
+    [InlineData(3, FailoverTime.Lengthened, 10, 9.0)]
+    [InlineData(4, FailoverTime.Lengthened, 10, null)]
+    [InlineData(1.5, FailoverTime.StandbyLease, 11, null)]
+    [InlineData(3, FailoverTime.Redundancy, 10, null)]
+    public void A_hung_primary_gets_three_standby_leases_unless_the_operator_allows_longer_stalls(
+        double seconds, string cause, int timeout, double? expected) => Assert.Equal(
+        expected,
+        StepDownRule.HangDeadline(new(seconds, cause, ""), new() { FailoverTimeout = TimeSpan.FromSeconds(timeout) })?.TotalSeconds);
+
+    [Theory]
     [InlineData(2, false, "pg02", FailoverTime.StandbyLease)]
     [InlineData(3, false, "pg02", FailoverTime.Redundancy)]
     [InlineData(3, true, "pg02", FailoverTime.StandbyLease)]

@@ -41,6 +41,18 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task BeginResume_ends_only_the_pause_with_that_id()
+    {
+        await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(30), Token);
+
+        Array.ForEach([null, "", "b"], _keeper.BeginResume);
+        await Assert.ThrowsAsync<PgClusterException>(() => _keeper.PauseAsync("c", "you", Seconds(5), Seconds(30), Token));
+
+        _keeper.BeginResume("a");
+        Assert.Equal("c", (await _keeper.PauseAsync("c", "you", Seconds(5), Seconds(30), Token).WaitAsync(Budget, Token)).Id);
+    }
+
+    [Fact]
     public async Task WhileServing_is_refused_during_a_pause_and_delays_the_next_pause()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(30), Token);
