@@ -15,7 +15,7 @@ internal sealed class PlannedRestore(RestoreOperation operation) : IOperation<Re
 
     private string Reached => Server?.ReachedAt is { } at ? RestorableRanges.Text(at) : Details.Target;
 
-    public string Change => operation.HasReplaced ? $"Finish the restore of cluster '{Plan.Cluster}' to {Details.Target}" : NewRestore;
+    public string Change => operation.IsResumed ? $"Finish the restore of cluster '{Plan.Cluster}' to {Details.Target}" : NewRestore;
 
     private string NewRestore =>
         $"Restore {(Plan.To is null ? $"a side server of cluster '{Plan.Cluster}'" : $"cluster '{Plan.Cluster}'")} to {Details.Target}, "

@@ -40,14 +40,15 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
     /// <summary>A sentence on what happens to the nodes, to follow another one; empty for an ordinary restore.</summary>
     public string Effect { get; private set; } = "";
 
-    public bool HasReplaced => _record is not null;
+    /// <summary>True if the plan only finishes an interrupted restore, which has already replaced the cluster.</summary>
+    public bool IsResumed { get; private set; }
 
     private RestorePlanner Planner => new(Cluster, request, Certificate);
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         var assessment = await Planner.AssessAsync(zone, cancellationToken);
-        (_details, _record) = (assessment.Plan, assessment.Interrupted);
+        (_details, _record, IsResumed) = (assessment.Plan, assessment.Interrupted, assessment.Interrupted is not null);
         if (_record is not null)
         {
             return Plan = CreatePlan(_details.Operation, () => AddFinalSteps(assessment)) with { Id = _record.Id };
