@@ -23,7 +23,7 @@ internal sealed class AddressKeeper : IAddressAgent
 
     public AddressKeeper(NodeContext node, IAddressHost host, IPoolerConsole? console)
     {
-        (_node, _host, _peers, _store) = (node, host, new(node, Receive), new(node, Learn));
+        (_node, _host, _peers, _store) = (node, host, new(node, Receive), new(node, Learn, WakeIfConfirmed));
         (Local, Fitness) = (new(node, host), new(node, host, console, IsPrimaryAsync));
         (_tenure, _timing) = (new(null, Now), AddressTiming.Of(node.Config, SilenceRecord.Empty, default));
     }
@@ -92,24 +92,24 @@ internal sealed class AddressKeeper : IAddressAgent
     private async Task<TimeSpan> HoldAsync(Tenure tenure, CancellationToken cancellationToken)
     {
         var (record, reports) = (tenure.Record!, _store.Within(_timing.Timeout, tenure.Record));
+        var isInContact = IsConfirmed(record, AddressTiming.Heartbeat * 2);
         if (IsConfirmed(record, _timing.Timeout) || reports is not null)
         {
             tenure.MissedHeartbeats = 0;
-            await Local.HoldAsync(record.Why, cancellationToken);
+            await Local.HoldAsync(record.Why, isInContact, cancellationToken);
         }
         else if (++tenure.MissedHeartbeats * AddressTiming.Heartbeat > _timing.Timeout)
         {
             await Local.ReleaseAsync("neither a majority of the agents nor etcd responds", isReplaced: false, cancellationToken);
         }
 
-        var isInContact = IsConfirmed(record, AddressTiming.Heartbeat * 2);
         if (Local.IsHeld && (isInContact || _store.Within(AddressTiming.Heartbeat * 2, record) is not null))
         {
             tenure.NoteActivity(Now);
         }
 
         _peers.Send(Describe(withClients: true), _timing.Timeout, cancellationToken);
-        _ = _store.UpdateAsync(record, needsReports: !isInContact, _timing.Suspicion, cancellationToken);
+        _store.Update(record, needsReports: !isInContact, _timing.Suspicion, cancellationToken);
         var peers = _peers.Within(_timing.Timeout);
         var others = peers.Select(peer => peer.Sender).Concat(peers.SelectMany(peer => peer.Callers ?? []));
         ConsiderHandover(tenure, others.UnionBy(isInContact ? [] : reports ?? [], other => other.Node), cancellationToken);
@@ -138,7 +138,7 @@ internal sealed class AddressKeeper : IAddressAgent
         await (record is null ? Task.CompletedTask : Local.ReleaseAsync(record.Why, isReplaced: true, cancellationToken));
         var (isSuspect, peers) = (record is null || silence >= _timing.Suspicion, _peers.Within(_timing.Suspicion));
         var needsStore = isSuspect && !AddressRule.IsMajority(peers.Length + 1, _node.Config.Nodes.Count);
-        _ = _store.UpdateAsync(record, needsStore, _timing.Suspicion / 2, cancellationToken);
+        _store.Update(record, needsStore, _timing.Suspicion / 2, cancellationToken);
         if (!isSuspect)
         {
             tenure.DoubtedAt = null;
@@ -195,7 +195,14 @@ internal sealed class AddressKeeper : IAddressAgent
         {
             tenure.NoteActivity(Now);
         }
-        else if (tenure is { Record: { } own, WasWoken: false } && own.Node == Self && IsConfirmed(own, _timing.Timeout))
+
+        WakeIfConfirmed();
+    }
+
+    private void WakeIfConfirmed()
+    {
+        if (_tenure is { Record: { } own, WasWoken: false } tenure && own.Node == Self
+            && (IsConfirmed(own, _timing.Timeout) || _store.Within(_timing.Timeout, own) is not null))
         {
             tenure.WasWoken = true;
             _wake.TrySetResult();

@@ -4,10 +4,11 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 
 /// <summary>Copies the appointment to etcd, which takes the place of the agents that a node cannot reach.</summary>
 /// <param name="learn">Called with the appointment in etcd.</param>
-internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> learn)
+/// <param name="confirmed">Called when <see cref="Within"/> has a new result.</param>
+internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> learn, Action confirmed)
 {
     private volatile Reading? _latest;
-    private Task _running = Task.CompletedTask;
+    private (Task Task, AddressRecord? Record) _update = (Task.CompletedTask, null);
 
     /// <summary>A silence of this node that has moved the address needlessly, until it is in etcd.</summary>
     public ObservedSilence? FalseAlarm { get; set; }
@@ -16,13 +17,16 @@ internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> lear
     public AddressStatus[]? Within(TimeSpan age, AddressRecord? known) =>
         _latest is { } latest && latest.Record == known && node.Time.GetElapsedTime(latest.AskedAt) < age ? latest.Nodes : null;
 
-    /// <summary>Begins an update if one is due. Returns the update in progress, which does not fail if etcd does.</summary>
+    /// <summary>Begins an update if one is due. A new appointment does not wait for the update in progress.</summary>
     /// <param name="needsReports">True if the caller depends on <see cref="Within"/>.</param>
-    public Task UpdateAsync(AddressRecord? known, bool needsReports, TimeSpan interval, CancellationToken cancellationToken)
+    public void Update(AddressRecord? known, bool needsReports, TimeSpan interval, CancellationToken cancellationToken)
     {
         var isDue = needsReports || FalseAlarm is not null
             || (node.State is { } state && known?.Supersedes(state.Read<AddressRecord>()) == true);
-        return _running = isDue && _running.IsCompleted && Within(interval, known) is null ? RunAsync(known, cancellationToken) : _running;
+        if (isDue && (_update.Task.IsCompleted || _update.Record != known) && Within(interval, known) is null)
+        {
+            _update = (RunAsync(known, cancellationToken), known);
+        }
     }
 
     private async Task RunAsync(AddressRecord? known, CancellationToken cancellationToken)
@@ -37,6 +41,7 @@ internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> lear
             if (known?.Supersedes(state.Read<AddressRecord>()) != true || await TryWriteAsync(state, known, cancellationToken))
             {
                 _latest = new(known, [.. (await reports).Select(report => report.VirtualAddress).OfType<AddressStatus>()], askedAt);
+                confirmed();
             }
 
             if (FalseAlarm is { } alarm && await TryPutAsync(state, state.Silences.Add(alarm)!.Put(), cancellationToken))

@@ -58,9 +58,10 @@ internal sealed partial class LocalAddress(NodeContext node, IAddressHost host)
         }
     }
 
-    public Task HoldAsync(string why, CancellationToken cancellationToken) => TryAsync(async () =>
+    public Task HoldAsync(string why, bool hasMajority, CancellationToken cancellationToken) => TryAsync(async () =>
     {
-        if (!IsHeld || _resetsLeft == Resets || node.Time.GetElapsedTime(_changedAt) >= AddressTiming.RenewalInterval)
+        var interval = hasMajority || _resetsLeft > 0 ? AddressTiming.RenewalInterval : AddressTiming.MinorityRenewalInterval;
+        if (!IsHeld || _resetsLeft == Resets || node.Time.GetElapsedTime(_changedAt) >= interval)
         {
             await host.HoldAsync(cancellationToken);
             (_changedAt, _kernelFailure) = (node.Time.GetTimestamp(), null);

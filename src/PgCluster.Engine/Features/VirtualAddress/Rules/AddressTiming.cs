@@ -10,6 +10,9 @@ internal sealed record AddressTiming(TimeSpan Timeout)
 
     public static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(2);
 
+    /// <summary>A holder without a majority may just have been replaced, and a renewal would draw the clients back to it.</summary>
+    public static readonly TimeSpan MinorityRenewalInterval = Lifetime / 2;
+
     /// <summary>The time between the holder's messages. The other nodes may not know a connection that is younger.</summary>
     public static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(250);
 
