@@ -26,10 +26,15 @@ internal sealed class ServerSettings(ServerInstance server, PostmasterTracker tr
         }
     }
 
-    public Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken)
+    public async Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken)
     {
         PostgresLog.SynchronousStandbys(server.Logger, server.Options.NodeName, value);
-        return SetAsync(new Dictionary<string, string> { ["synchronous_standby_names"] = value }, cancellationToken);
+        await SetAsync(new Dictionary<string, string> { ["synchronous_standby_names"] = value }, cancellationToken);
+
+        // Waiting commits are compared with the new list only when a standby reports. Without new WAL, that takes up to 10 s.
+        await db.AskIfRunningAsync(
+            "SELECT set_config('synchronous_commit', 'local', true), txid_current() "
+            + "FROM pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' LIMIT 1", cancellationToken);
     }
 
     internal async Task<PostgresAutoConf> ReadAsync(CancellationToken cancellationToken, string? directory = null)
