@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace PgCluster.Engine.Poolers;
 
-/// <summary>Adds the standby for the read-only entries to a pooler's targets. A new primary never waits for that choice.</summary>
+/// <summary>Adds the standby for the read-only entries to a pooler's targets. Only the first target waits for that choice.</summary>
 /// <param name="observe">Returns the nodes; null while the template has no read-only entry.</param>
 internal sealed partial class ReaderStream(
     ClusterConfig config, PoolerConfig pooler, Func<CancellationToken, Task<IReadOnlyList<ClusterNode>?>> observe, TimeProvider time,
@@ -18,10 +18,13 @@ internal sealed partial class ReaderStream(
     public IAsyncEnumerable<WantedTarget> AddTo(IAsyncEnumerable<WantedTarget> targets, CancellationToken cancellationToken)
     {
         var merged = Channel.CreateUnbounded<WantedTarget>();
+        var hasChosen = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         return Loops.MergeAsync(merged, stop => [ForwardAsync(stop), ChooseAsync(stop)], cancellationToken);
 
         async Task ForwardAsync(CancellationToken stop)
         {
+            // A proxy that restarts would otherwise send the reads to the primary for a moment.
+            await hasChosen.Task.WaitAsync(config.Health.Interval, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await foreach (var wanted in targets.WithCancellation(stop))
             {
                 // If the reader is the new primary, one reload changes both entries. A second one would meet the refilling pool.
@@ -44,6 +47,7 @@ internal sealed partial class ReaderStream(
                     Write(merged, () => _reader = chosen);
                 }
 
+                hasChosen.TrySetResult();
                 await Task.Delay(time.AlignToTick(config.Health.Interval), time, stop);
             }
         }
