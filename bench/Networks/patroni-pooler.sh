@@ -12,6 +12,7 @@ global
     maxconn 100
 listen primary
     bind 127.0.0.1:5000
+    retries 0
     timeout connect 2s
     timeout check 2s
     timeout client 30m
@@ -35,6 +36,8 @@ auth_file = /etc/pgbouncer/patroni.txt
 pool_mode = transaction
 ignore_startup_parameters = extra_float_digits
 server_login_retry = 0.1
+; With the default, a login that meets the failover blocks the pool for 15 s.
+server_connect_timeout = 1
 server_tls_sslmode = require
 client_tls_sslmode = require
 client_tls_cert_file = /etc/ssl/certs/ssl-cert-snakeoil.pem
