@@ -13,9 +13,9 @@ Describe 'All features together on hosts, with a virtual address' -Tag Cluster, 
         Assert-Task $seen.Addition
     }
 
-    It 'loses no commit' {
+    It 'loses no commit, apart from those after the target of the restore' {
         $seen.Steps.Count | Should -BeGreaterThan 10
-        $seen.Steps.Where{ $_.Client.Lost -ne 0 }.Name | Should -BeNullOrEmpty -Because $because
+        $seen.Steps.Where{ $_.Client.Lost -ne 0 -and $_.Name -ne 'restore' }.Name | Should -BeNullOrEmpty -Because $because
     }
 
     It 'gives the client of the address no error in an operation that promises none' {

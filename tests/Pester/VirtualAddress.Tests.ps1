@@ -13,6 +13,14 @@ Describe 'A virtual address' -Tag Cluster -Skip:(-not (Test-Bed)) {
         $seen.Refusals[1] | Should -Match 'not a host address in the networks of pg01'
     }
 
+    It 'is refused with a callback that a node lacks' {
+        $seen.WithoutCallback | Should -Match '/opt/move is missing or not executable on pg01'
+    }
+
+    It 'fails a check if another program has added it to a node' {
+        "$($seen.Duplicate)" | Should -Match 'another program'
+    }
+
     It 'is the only host of the connection strings, and passes the checks' {
         $seen.Strings -match '[@/=]10\.0\.0\.10:6432[/;]' | Should -HaveCount 3
         $seen.Problems | Should -BeNullOrEmpty
@@ -20,6 +28,10 @@ Describe 'A virtual address' -Tag Cluster -Skip:(-not (Test-Bed)) {
 
     It 'gives no capability to a process of the user postgres' {
         $seen.Capabilities | Should -Be '0000000000000000'
+    }
+
+    It 'has a pooler whose first TLS message PostgreSQL accepts' {
+        $seen.Hellos | Should -Be 1
     }
 
     It 'stays on one host through a planned failover, an upgrade of the agents, an outage of etcd and a restore' {
@@ -31,6 +43,10 @@ Describe 'A virtual address' -Tag Cluster -Skip:(-not (Test-Bed)) {
     It 'reaches a standby with -ReadOnly, where a long query neither delays a planned failover nor fails' {
         $seen.Report | Should -Be 't  1'
         $seen.Failover | Should -Be 'Succeeded while the report was Running'
+    }
+
+    It 'keeps the reads on a standby while the daemons are upgraded' {
+        $seen.Reads | Should -Be t
     }
 
     It 'moves after <_>, and resets the connections of every driver' -ForEach 'a power cut', 'an isolation', 'a reboot', 'a hung pooler, with IPv6', 'a removal' {

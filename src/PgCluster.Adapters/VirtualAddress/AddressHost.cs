@@ -20,6 +20,9 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
 
     private string Ip => config.VirtualAddress.Ip;
 
+    public bool IsAssigned() =>
+        IPGlobalProperties.GetIPGlobalProperties().GetUnicastAddresses().Any(own => own.Address.Equals(_endPoint.Address));
+
     public async Task CheckAsync(CancellationToken cancellationToken)
     {
         if (!Read(sockets => sockets.HasListener))
@@ -88,9 +91,6 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
     }
 
     public void Dispose() => _helper.Dispose();
-
-    private bool IsAssigned() =>
-        IPGlobalProperties.GetIPGlobalProperties().GetUnicastAddresses().Any(own => own.Address.Equals(_endPoint.Address));
 
     private T Read<T>(Func<TcpSockets, T> read)
     {

@@ -40,7 +40,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
         var script = HostScripts.Survey(paths) + HostScripts.SurveyNewHost(data) + (request.BackupRepository is ['/', ..] repository
             ? HostScripts.SurveyRepository(repository, backup.GetValueOrDefault("stanza", request.Name).Trim('"'))
             : "");
-        script += HostScripts.SurveyAddress(VirtualAddressConfig.Normalize(request.VirtualAddress ?? "") ?? "");
+        script += HostScripts.SurveyAddress(new() { Ip = VirtualAddressConfig.Normalize(request.VirtualAddress ?? "") ?? "" });
         var targets = request.Nodes.Append(request.Witness).OfType<string>().Select(SshTarget.Parse).ToList();
         Fleet.Hosts.AddRange(await Task.WhenAll(targets.Select(target => Fleet.SurveyAsync(target, script, cancellationToken))));
         _ = Pass(Fleet.Hosts.Select(host => host.Obstacle ?? HostChecks.Access(host.Survey)))

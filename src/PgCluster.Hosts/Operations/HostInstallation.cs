@@ -140,7 +140,7 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         .. HostChecks.Run(_host.Survey, Fleet.NeedsOf(_roles, Server.Version)), .. _departures.SelectMany(Consequences),
         .. _predecessor?.Name == Name ? Consequences(Fleet.IsOurs(_host) ? _predecessor with { Host = _host } : _predecessor) : [],
         .. _roles.Node is null ? [] : HostChecks.Standby(_host.Survey, _model.Survey),
-        .. _roles.Node is null ? [] : AddressChecks.Network(Folder.Config.VirtualAddress, _host.Survey),
+        .. _roles.Node is null ? [] : AddressChecks.OnNode(Folder.Config.VirtualAddress, _host.Survey),
         .. _roles.Node is null ? [] : HostChecks.Databases(_host.Survey, Fleet.Needs),
         .. _roles.Node is null ? [] : RepositoryChecks.Shared(Folder.Config.Backup, [_model.Survey, _host.Survey]),
         _roles.Node is { } added

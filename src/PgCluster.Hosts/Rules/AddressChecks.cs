@@ -13,16 +13,21 @@ internal static class AddressChecks
         // Once any node has the address in its file, the cluster itself may answer. A cloud answers for every address.
         var address = config.VirtualAddress;
         var isNew = address.Callback.Count == 0 && !nodes.Any(node => node.HasVirtualAddressConfigured);
-        return nodes.Where(node => new HostRoles(config, node.Name).MayHoldAddress).SelectMany(node => Network(address, node))
+        return nodes.Where(node => new HostRoles(config, node.Name).MayHoldAddress).SelectMany(node => OnNode(address, node))
             .Concat(nodes.Select(node => node.VirtualAddressOwner).Where(owner => isNew && owner is not null).Take(1)
                 .Select(owner => Failed($"the virtual address {address.Ip} is in use by {owner}", "choose an unused address")));
     }
 
-    public static IEnumerable<PreflightCheck> Network(VirtualAddressConfig address, HostSurvey node)
+    public static IEnumerable<PreflightCheck> OnNode(VirtualAddressConfig address, HostSurvey node)
     {
         if (!address.IsEnabled)
         {
             yield break;
+        }
+
+        if (node.MissingCallback is { } program)
+        {
+            yield return Failed($"the callback {program} is missing or not executable on {node.Name}", "install it on every node");
         }
 
         var ip = IPAddress.Parse(address.Ip);

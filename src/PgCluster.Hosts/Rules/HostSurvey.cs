@@ -93,6 +93,9 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     /// <summary>The hardware address that answers for a new virtual address; null for none.</summary>
     public string? VirtualAddressOwner => Value("virtual_address_owner");
 
+    /// <summary>The program of virtual_address.callback, if the host cannot run it.</summary>
+    public string? MissingCallback => Value("missing_callback");
+
     public bool RestrictsEtcdPeers => Value("peers") is not null;
 
     /// <summary>The content of a certificate file below /etc/pgcluster, such as tls/ca.pem; empty when it does not exist.</summary>

@@ -64,7 +64,7 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
 
     /// <param name="paths">Files and folders that may have content.</param>
     public static string SurveyOf(ClusterConfig config, IEnumerable<string> paths) =>
-        HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths]) + HostScripts.SurveyAddress(config.VirtualAddress.Ip)
+        HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths]) + HostScripts.SurveyAddress(config.VirtualAddress)
         + (config.Backup is { IsDirectory: true } backup
             ? HostScripts.SurveyRepository(backup.Repository, backup.Stanza.Length > 0 ? backup.Stanza : config.Name)
             : "");

@@ -107,8 +107,9 @@ internal static class HostScripts
     /// The further lines about a virtual address; empty for none. Only a new address is probed, and only on the local link. A host that
     /// drops the connection still answers ARP or neighbor discovery.
     /// </summary>
-    public static string SurveyAddress(string ip) => ip.Length == 0 ? "" : $$"""
-        set -- {{Quote(ip)}}
+    public static string SurveyAddress(VirtualAddressConfig address) => !address.IsEnabled ? "" : $$"""
+        set -- {{Quote(address.Ip)}} {{Quote(address.Callback is [var program, ..] ? program : "")}}
+        [ -z "$2" ] || [ -x "$(command -v "$2")" ] || echo "missing_callback=$2"
         ip -o address | awk '!/ dynamic / || $4 !~ /\/(32|128)$/ { print "network=" $4 }'
         if pgcluster config show --config-file {{HostTexts.ConfigFile}} 2>/dev/null | grep -q "^ip = \"$1\""; then
             echo virtual_address=configured

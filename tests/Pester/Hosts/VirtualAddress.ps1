@@ -25,6 +25,13 @@ psql -Xqc 'CREATE TABLE writes (writer text, id int)' $shop.ConnectionString
 $seen.Problems = Get-Problem
 $seen.Holder = $holder = Get-Holder
 $seen.Capabilities = ssh $holder 'for pid in $(pgrep -u postgres); do grep -hs -e CapPrm -e CapAmb /proc/$pid/status; done | cut -f2 | sort -u'
+$seen.Hellos = ssh $holder ('env $(grep -z ^OPENSSL_CONF= /proc/$(pgrep -x pgbouncer)/environ | tr -d "\0") ' +
+    'openssl s_client -starttls postgres -msg $(hostname):5432 </dev/null 2>&1 | grep -c ClientHello')
+$other = ($hosts -ne $holder)[0]
+ssh $other "ip address add $address/32 dev lo"
+$seen.Duplicate = @(Get-Problem) -match '^VirtualAddress Failed'
+ssh $other "ip address delete $address/32 dev lo"
+Wait-Healthy
 
 $readOnly = Get-PgConnectionString -ReadOnly -User app
 $seen.Changes = Get-AddressChange {
@@ -34,7 +41,10 @@ $seen.Changes = Get-AddressChange {
         $seen.Failover = "$((Invoke-PgFailover).Outcome) while the report was $($report.State)"
         $seen.Report = "$(Receive-Job $report -Wait)"
         Wait-Healthy
+        $reads = Start-ThreadJob { while (-not (Test-Path "$using:PWD/updated")) { psql -XAtc 'SELECT pg_is_in_recovery()' $using:readOnly } }
         Update-PgDaemon
+        New-Item updated
+        $seen.Reads = Receive-Job $reads -Wait | Select-Object -Unique
         ssh $holder 'systemctl kill --signal=KILL "pgcluster-address@*"; systemctl restart pgcluster-supervise'
         Wait-Healthy
         $hosts | ForEach-Object { ssh $_ systemctl stop etcd }
@@ -60,7 +70,9 @@ $seen.History = (Get-PgClusterHistory | Where-Object Kind -EQ move-address).Why
 $address = 'fd00::10'
 ip address add fd00::1/64 dev br0 nodad
 $hosts | ForEach-Object { ssh $_ "ip address add fd00::1$($_[-1])/64 dev eth0 nodad" }
-(Get-Content shop/cluster.toml) -replace '^ip = .*', "ip = 'FD00:0::10'`ncallback = ['/bin/sh', '-c', 'echo `$* >>/tmp/events', 'callback']" | Set-Content shop/cluster.toml
+(Get-Content shop/cluster.toml) -replace '^ip = .*', "ip = 'FD00:0::10'`ncallback = ['/opt/move', '-c', 'echo `$* >>/tmp/events', 'callback']" | Set-Content shop/cluster.toml
+$seen.WithoutCallback = "$(Get-ErrorOf { Update-PgCluster })"
+$hosts | ForEach-Object { ssh $_ ln -s /bin/sh /opt/move }
 $null = Update-PgCluster
 $seen.Drift = @(Get-Drift)
 Measure-Loss 'a hung pooler, with IPv6' { ssh $holder 'pkill -STOP pgbouncer' } { ssh $holder 'pkill -CONT pgbouncer' }

@@ -103,7 +103,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
 
     public ClusterSetup WithPoolerOnEveryNode() => this with { Config = Config with { Poolers = [.. Config.Nodes.Select(PoolerOn)] } };
 
-    public ClusterSetup WithVirtualAddress() => this with { Config = Config with { VirtualAddress = new() { Ip = "10.0.0.10" } } };
+    public ClusterSetup WithVirtualAddress(params string[] callback) =>
+        this with { Config = Config with { VirtualAddress = new() { Ip = "10.0.0.10", Callback = [.. callback] } } };
 
     public ClusterSetup WithBackups() => this with
     {

@@ -6,6 +6,8 @@ namespace PgCluster.Tests.Simulation.VirtualAddress;
 
 internal sealed class AddressPort(SimulatedProcess caller, Node node, AddressSegment segment) : IAddressHost
 {
+    public bool IsAssigned() => segment.Has(node);
+
     public Task CheckAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public async Task HoldAsync(CancellationToken cancellationToken)
@@ -38,7 +40,12 @@ internal sealed class AddressPort(SimulatedProcess caller, Node node, AddressSeg
         return holder is not null;
     }
 
-    public Task RunCallbackAsync(bool holds, CancellationToken cancellationToken) => throw new NotSupportedException();
+    public async Task RunCallbackAsync(bool holds, CancellationToken cancellationToken)
+    {
+        await Task.Delay(segment.CallbackTime, caller.Clock, cancellationToken);
+        segment.LastAcquirer = holds ? node : segment.LastAcquirer;
+    }
 
-    public Task<string?> TryAsClientAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
+    public async Task<string?> TryAsClientAsync(CancellationToken cancellationToken) =>
+        await AnswersAsync(cancellationToken) ? null : "no pooler responds at the virtual address";
 }

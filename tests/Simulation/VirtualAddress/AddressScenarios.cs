@@ -11,11 +11,12 @@ internal static class AddressScenarios
     public static IEnumerable<Regression> All =>
     [
         Moves("host-lost", Seconds(2)), Moves("isolated", Seconds(2)), Moves("host-frozen", Seconds(2)),
-            Moves("cut-from-nodes", Seconds(2)),
+        Moves("cut-from-nodes", Seconds(2)),
         Moves("agent-killed", Seconds(12)), Moves("host-lost", Seconds(2), nodes: 2), Moves("isolated", Seconds(2), nodes: 5),
         Of("address-leaves-a-pooler-that-stays-down", StopPoolerAsync),
         Of("address-leaves-a-pooler-that-misses-a-failover", MissFailoverAsync),
         new(ClusterSetup.Shipped().WithVirtualAddress(), new("address-moves-through-a-node-without-a-pooler", MoveIndirectlyAsync)),
+        new(ClusterSetup.Shipped().WithPoolerOnEveryNode().WithVirtualAddress("move"), new("release-ends-a-callback", OvertakeAsync)),
         Of("address-leaves-a-drained-node", DrainAsync),
         Of("address-leaves-before-its-host-shuts-down", ShutDownAsync),
         Stays("planned-failover"), Stays("rolling-restart"), Stays("postmaster-killed"), Stays("agent-reloaded"), Stays("agent-restarted"),
@@ -90,10 +91,26 @@ internal static class AddressScenarios
         await NetworkFaults.WhileCutAsync(scene, scene.Victim, [other], () => ExpectMoveAsync(scene, Seconds(20)));
     }
 
+    /// <summary>The second holder's pooler fails while its callback still runs.</summary>
+    private static async Task OvertakeAsync(Scene scene)
+    {
+        var address = scene.Cluster.Address;
+        foreach (var seconds in (int[])[9, 1])
+        {
+            (address.CallbackTime, scene) = (Seconds(seconds), scene with { Victim = address.Holders.Single() });
+            scene.Victim.Pooler!.Pooler!.Process.Kill();
+            await ExpectMoveAsync(scene, Seconds(5));
+            scene.Victim.Pooler.StartPooler();
+        }
+
+        await scene.World.Outside.After(Seconds(10));
+        Expect(scene, address.LastAcquirer == address.Holders.Single(), "the callback of a former holder has taken the address");
+    }
+
     private static Task DrainAsync(Scene scene) => AllowingMovesAsync(scene, 1, async () =>
     {
         await scene.Cluster.Operator.SuspendAsync(new() { Node = scene.Victim.Name, HandsOver = true, Why = "drill", Actor = "dba" });
-        await ExpectMoveAsync(scene, Seconds(3));
+        await ExpectMoveAsync(scene, TimeSpan.Zero);
         await scene.Cluster.Operator.ResumeAsync(scene.Victim.Name);
     });
 

@@ -18,6 +18,11 @@ internal sealed class AddressSegment(SimulatedCluster cluster)
 
     public int Moves { get; private set; }
 
+    public TimeSpan CallbackTime { get; set; }
+
+    /// <summary>The node whose on_acquire has finished last, to which a cloud would deliver the packets.</summary>
+    public Node? LastAcquirer { get; set; }
+
     public IEnumerable<Node> Holders => cluster.Nodes.Where(Has);
 
     public bool Has(Node node) =>

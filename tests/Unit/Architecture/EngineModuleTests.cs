@@ -18,7 +18,7 @@ public sealed partial class EngineModuleTests
     {
         ["Backups"] = ["Delegation", "Maintenance", "Settings"],
         ["Delegation"] = ["Maintenance", "Settings"],
-        ["Maintenance"] = ["Archive"],
+        ["Maintenance"] = ["Archive", "VirtualAddress"],
         ["MajorUpgrade"] = ["Backups", "Delegation", "Maintenance", "Settings"],
         ["Membership"] = ["Maintenance", "Settings", "VirtualAddress"],
         ["Notifications"] = ["Backups", "Events"],

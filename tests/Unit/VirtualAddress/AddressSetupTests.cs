@@ -37,6 +37,7 @@ public sealed class AddressSetupTests
     [InlineData("10.9.0.10", Answered, false, "in use by 02:")]
     [InlineData("10.9.0.10", Answered, true, "^$")]
     [InlineData("10.9.0.10", Answered + "virtual_address=configured", false, "^$")]
+    [InlineData("10.9.0.10", Networks + "missing_callback=move", true, "move is missing or not executable on pg1")]
     [InlineData("10.9.0.10", "", false, "could not read")]
     public void Setup_refuses_an_address_that_is_in_use_or_outside_the_network(string ip, string survey, bool hasCallback, string expected)
     {

@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Maintenance;
@@ -55,6 +56,12 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             var budget = Options.LockTimeout + PlannedPause.StepTimeout(Options) + Options.MigrateTimeout + (Options.FollowTimeout * 2)
                 + Options.UndoTimeout;
             Step(StepNames.Failover, $"move the primary from {node} to {Plan.To}", [node], budget, Guarded(FailOverAsync));
+        }
+
+        if (request is { HandsOver: true, Force: false, ServerStops: false })
+        {
+            var address = new AddressMove(Cluster, view, node);
+            Step(AddressMove.Name, AddressMove.Text, address.Nodes, address.Timeout, Guarded(address.WaitAsync));
         }
 
         if (Config.Synchronous.Mode != SynchronousMode.Manual && request.HandsOver)

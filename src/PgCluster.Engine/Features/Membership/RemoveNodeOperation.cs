@@ -16,8 +16,12 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
                 LeavePolicyAsync, undo: ("allow it to be a synchronous standby again", RevertAsync));
         }
 
-        Step("address", "move the virtual address to another node", [.. AddressCheckup.HoldersIn(facts.View).Intersect([request.Name])],
-            Options.FollowTimeout, MoveAddressAsync);
+        var address = new AddressMove(Cluster, facts.View, request.Name);
+        Step(AddressMove.Name, AddressMove.Text, address.Nodes, address.Timeout, async cancellationToken =>
+        {
+            await Peers.Address(request.Name).LeaveAsync(cancellationToken);
+            return await address.WaitAsync(cancellationToken);
+        });
         Step(
             "remove", $"remove {request.Name} from the node list in etcd", [request.Name], Config.Etcd.Timeout, LeaveAsync,
             pointOfNoReturn: true);
@@ -33,17 +37,6 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
         // A no_failover node cannot be a synchronous standby, so the leader's agent adds a replacement and then removes this node.
         await WriteAsync("marked no_failover", now => now with { NoFailover = true, By = Actor }, cancellationToken);
         return await WaitUntilNotSynchronousAsync(cancellationToken);
-    }
-
-    private async Task<string> MoveAddressAsync(CancellationToken cancellationToken)
-    {
-        await Peers.Address(request.Name).LeaveAsync(cancellationToken);
-        return AddressCheckup.HoldersIn(await Observer.ObserveAsync(cancellationToken)).Except([request.Name]).FirstOrDefault() is { } next
-            ? $"{next} has the virtual address"
-            : throw new PgClusterException(Reason.NoEligibleCandidate, $"no other node has taken the virtual address from {request.Name}")
-            {
-                Remedy = "correct the problems that Test-PgCluster reports for the check VirtualAddress",
-            };
     }
 
     private async Task<string> LeaveAsync(CancellationToken cancellationToken)

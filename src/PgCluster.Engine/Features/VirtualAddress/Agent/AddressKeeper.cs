@@ -53,7 +53,9 @@ internal sealed class AddressKeeper : IAddressAgent
         return Task.FromResult(Describe(withClients: !Local.IsHeld) with { Callers = _peers.NoteCaller(message.Sender, _timing.Timeout) });
     }
 
-    public Task<string?> TryAsClientAsync(CancellationToken cancellationToken) => _host.TryAsClientAsync(cancellationToken);
+    public Task<string?> TryAsClientAsync(CancellationToken cancellationToken) => !Local.IsHeld && _host.IsAssigned()
+        ? Task.FromResult<string?>("another program, such as keepalived, has added the virtual address; remove it there")
+        : _host.TryAsClientAsync(cancellationToken);
 
     public void Observe(ClusterState state)
     {

@@ -63,6 +63,7 @@ internal sealed partial class LocalAddress(NodeContext node, IAddressHost host)
         var interval = hasMajority || _resetsLeft > 0 ? AddressTiming.RenewalInterval : AddressTiming.MinorityRenewalInterval;
         if (!IsHeld || _resetsLeft == Resets || node.Time.GetElapsedTime(_changedAt) >= interval)
         {
+            why = _presence == Presence.Unknown && host.IsAssigned() ? "the previous agent process had it" : why;
             await host.HoldAsync(cancellationToken);
             (_changedAt, _kernelFailure) = (node.Time.GetTimestamp(), null);
             if (!IsHeld)
@@ -109,10 +110,19 @@ internal sealed partial class LocalAddress(NodeContext node, IAddressHost host)
     {
         await foreach (var holds in _events.Reader.ReadAllAsync(cancellationToken))
         {
-            await node.Time.WaitWhileAsync(
-                async () => holds == IsHeld && !await TryCallbackAsync(holds, cancellationToken) && holds,
-                AddressTiming.RenewalInterval, cancellationToken);
+            await (holds ? AcquireUntilNextEventAsync(cancellationToken) : TryCallbackAsync(holds, cancellationToken));
         }
+    }
+
+    /// <summary>An acquisition that finished after the release would take the address from the next holder.</summary>
+    private async Task AcquireUntilNextEventAsync(CancellationToken cancellationToken)
+    {
+        using var held = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var acquisition = node.Time.WaitWhileAsync(
+            async () => IsHeld && !await TryCallbackAsync(holds: true, held.Token), AddressTiming.RenewalInterval, held.Token);
+        await _events.Reader.WaitToReadAsync(cancellationToken);
+        await held.CancelAsync();
+        await acquisition.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private async Task<bool> TryCallbackAsync(bool holds, CancellationToken cancellationToken)

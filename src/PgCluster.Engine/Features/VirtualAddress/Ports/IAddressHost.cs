@@ -3,6 +3,9 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 /// <summary>The virtual address on this node's host. Methods throw <see cref="PgClusterException"/>.</summary>
 internal interface IAddressHost
 {
+    /// <summary>Whether the kernel has the address, whichever program added it.</summary>
+    bool IsAssigned();
+
     /// <summary>Throws unless this host could take the address, and its pooler would accept connections there.</summary>
     Task CheckAsync(CancellationToken cancellationToken);
 
