@@ -63,8 +63,9 @@ internal sealed class Bed(CancellationToken token)
         }
     }
 
+    /// <summary>Waits a second first, because the login starts services that would compete with the failover.</summary>
     public Task CrashAsync(string host, string dataDirectory) =>
-        RunAsync("ssh", host, $"kill -9 $(head -n 1 {dataDirectory}/postmaster.pid)");
+        RunAsync("ssh", host, $"sleep 1; kill -9 $(head -n 1 {dataDirectory}/postmaster.pid)");
 
     /// <summary>Stops the processes and the network of a host, as a live migration does.</summary>
     public async Task FreezeAsync(string host, TimeSpan length)

@@ -6,12 +6,16 @@ namespace PgCluster.Bench.Networks;
 /// <summary>The writers on every route of a contender.</summary>
 internal sealed class Clients : IAsyncDisposable
 {
+    // With a shorter pause, the writers alone saturate two cores.
+    private const int PauseMs = 200;
+
     private readonly Bed _bed;
     private readonly IContender _contender;
     private readonly ILookup<string, DriverWriters> _routes;
 
     private Clients(Bed bed, IContender contender) => (_bed, _contender, _routes) = (
-        bed, contender, contender.Routes.ToLookup(r => r.Name, r => new DriverWriters(r.Driver, r.ConnectionString, contender.Password)));
+        bed, contender,
+        contender.Routes.ToLookup(r => r.Name, r => new DriverWriters(r.Driver, r.ConnectionString, contender.Password, pauseMs: PauseMs)));
 
     private IEnumerable<DriverWriters> All => _routes.SelectMany(writers => writers);
 
@@ -23,7 +27,7 @@ internal sealed class Clients : IAsyncDisposable
         return clients;
     }
 
-    /// <summary>Runs an action, and returns for each route the longest time between two commits of a writer, and the errors.</summary>
+    /// <summary>Runs an action, and returns for each route the longest wait of a writer, and the errors.</summary>
     public async Task<(string Route, double Seconds, int Errors)[]> MeasureAsync(Func<Task> action)
     {
         var (began, errors) = (Stopwatch.GetTimestamp(), All.ToDictionary(writers => writers, writers => writers.Errors.Count));

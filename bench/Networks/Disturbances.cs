@@ -4,7 +4,7 @@ using static System.FormattableString;
 
 namespace PgCluster.Bench.Networks;
 
-/// <param name="Seconds">The longest time between two commits of any client.</param>
+/// <param name="Seconds">The longest wait of any client.</param>
 internal sealed record DisturbanceResult(string Disturbance, double Seconds, int Errors, int Failovers, int AllowedFailovers);
 
 /// <summary>Single faults of the primary, etcd, the network and the application's host, at a round trip of 2 ms.</summary>
@@ -85,11 +85,7 @@ internal sealed class Disturbances(Bed bed, OurCluster cluster)
         return summary!;
     }
 
-    private async Task CrashAsync()
-    {
-        await Task.Delay(1000, bed.Token);
-        await bed.CrashAsync(_primary, cluster.DataDirectory);
-    }
+    private Task CrashAsync() => bed.CrashAsync(_primary, cluster.DataDirectory);
 
     private async Task LoseSuccessorAsync()
     {

@@ -1,6 +1,6 @@
 namespace PgCluster.Bench.Networks;
 
-/// <param name="Seconds">The longest time between two commits of a client on that route.</param>
+/// <param name="Seconds">The longest wait of a client on that route.</param>
 internal sealed record Measurement(string Fault, int RoundTripMs, string Contender, string Route, double Seconds, int Errors);
 
 /// <summary>Measures a crash, a lost host and a planned failover.</summary>

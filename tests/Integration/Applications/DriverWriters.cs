@@ -22,13 +22,19 @@ internal sealed class DriverWriters : IAsyncDisposable
     private readonly ConcurrentQueue<(string Key, string Writer, string Server, long At)> _commits = new();
     private readonly ConcurrentQueue<string> _errors = new();
     private readonly CancellationTokenSource _stop = new();
+    private readonly TimeSpan _pause;
     private readonly Task _running;
 
     /// <param name="firstStatement">A query that each writer runs in its first transaction.</param>
-    public DriverWriters(ClientDriver driver, string connectionString, string? password, string firstStatement = "SELECT 1")
+    /// <param name="pauseMs">The pause after a commit. After an error, it is 50 ms.</param>
+    public DriverWriters(
+        ClientDriver driver, string connectionString, string? password, string firstStatement = "SELECT 1", int pauseMs = 50)
     {
-        Driver = driver;
-        string[] arguments = [connectionString, Count.ToString(CultureInfo.InvariantCulture), firstStatement];
+        (Driver, _pause) = (driver, TimeSpan.FromMilliseconds(pauseMs));
+        string[] arguments =
+        [
+            connectionString, Count.ToString(CultureInfo.InvariantCulture), firstStatement, pauseMs.ToString(CultureInfo.InvariantCulture),
+        ];
         _running = driver switch
         {
             ClientDriver.Libpq => RunAsync(new(Python, [Source("writer.py"), .. arguments]), password),
@@ -65,10 +71,10 @@ internal sealed class DriverWriters : IAsyncDisposable
         return writers.Count(commits => commits.Count() >= 10) == Count ? writers.Max(commits => commits.Min()) : null;
     }
 
-    /// <summary>The longest time between two commits of one writer, of which the second is after the timestamp.</summary>
+    /// <summary>The longest time that a writer has needed for a commit after the timestamp, including its failed attempts.</summary>
     public TimeSpan LongestWait(long since) => _commits.GroupBy(c => c.Writer, c => c.At)
         .SelectMany(times => times.Zip(times.Skip(1))).Where(pair => pair.Second > since)
-        .Max(pair => Stopwatch.GetElapsedTime(pair.First, pair.Second));
+        .Max(pair => Stopwatch.GetElapsedTime(pair.First, pair.Second)) - _pause;
 
     public async ValueTask DisposeAsync()
     {
@@ -121,6 +127,7 @@ internal sealed class DriverWriters : IAsyncDisposable
     {
         for (var number = 1; !_stop.IsCancellationRequested; number++)
         {
+            var delay = TimeSpan.FromMilliseconds(50);
             try
             {
                 await using var connection = await source.OpenConnectionAsync();
@@ -140,6 +147,7 @@ internal sealed class DriverWriters : IAsyncDisposable
                 var server = await insert.ExecuteScalarAsync();
                 await transaction.CommitAsync();
                 Record($"ok {writer} {number} {server}");
+                delay = _pause;
             }
             catch (NpgsqlException e)
             {
@@ -151,7 +159,7 @@ internal sealed class DriverWriters : IAsyncDisposable
                 Record($"error  {e.Message}");
             }
 
-            await Task.Delay(50);
+            await Task.Delay(delay);
         }
     }
 }

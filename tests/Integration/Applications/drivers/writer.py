@@ -1,4 +1,4 @@
-"""writer.py URI THREADS FIRST_STATEMENT: commits through psycopg 3 until standard input ends. DriverWriters.cs describes the output."""
+"""writer.py URI THREADS FIRST_STATEMENT PAUSE_MS: commits through psycopg 3 until standard input ends. DriverWriters.cs has the output."""
 import itertools
 import os
 import sys
@@ -43,7 +43,9 @@ def write(writer):
             if connection:
                 connection.close()
             connection = None
-        time.sleep(0.05)
+            time.sleep(0.05)
+        else:
+            time.sleep(int(sys.argv[4]) / 1000)
 
 
 for index in range(int(sys.argv[2])):
