@@ -37,7 +37,9 @@ END
 mount --bind "$BED/ssh_config" /etc/ssh/ssh_config
 
 ip link set lo up
-ip link add br0 up type bridge forward_delay 0
+
+# A bridge would take the address of one port, and that port would still accept its host's frames after it is unplugged.
+ip link add br0 up address 02:00:00:00:00:00 type bridge forward_delay 0
 ip address add 10.0.0.1/24 dev br0
 
 cd "$BED/desk"
