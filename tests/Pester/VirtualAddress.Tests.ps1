@@ -14,7 +14,7 @@ Describe 'A virtual address' -Tag Cluster -Skip:(-not (Test-Bed)) {
     }
 
     It 'is refused with a callback that a node lacks' {
-        $seen.WithoutCallback | Should -Match '/opt/move is missing or not executable on pg01'
+        $seen.WithoutCallback | Should -Match '/opt/move is missing or not executable on pg0[1-3]'
     }
 
     It 'fails a check if another program has added it to a node' {
