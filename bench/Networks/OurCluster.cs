@@ -64,5 +64,5 @@ internal sealed class OurCluster(Bed bed) : IContender, IAsyncDisposable
 
     private Task<Route[]> RoutesAsync(string name, IReadOnlyList<string> poolers) =>
         Task.WhenAll(Enum.GetValues<ClientDriver>().Select(async driver => new Route(
-            name, driver, (await Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, poolers, bed.Token)).Text)));
+            name, driver, (await Client.GetConnectionStringAsync(driver, null, "app", null, false, poolers, null, bed.Token)).Text)));
 }

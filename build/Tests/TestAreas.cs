@@ -14,7 +14,7 @@ static class TestAreas
     public static readonly string[] OnHosts =
     [
         "Install", "Hosts", "ExistingHosts", "Ageing", "HostUpgrade", "Disasters", "InterruptedHosts", "InterruptedUpdates", "Privileges",
-        "HostMajorUpgrade", "AdoptedMajorUpgrade", "HostApplications", "HostTogether", "VirtualAddress",
+        "HostMajorUpgrade", "AdoptedMajorUpgrade", "HostApplications", "HostTogether", "VirtualAddress", "Sites",
     ];
 
     public static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades", "UpgradeOutages"];

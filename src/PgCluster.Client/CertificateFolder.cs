@@ -50,7 +50,8 @@ internal sealed class CertificateFolder(ClusterConfig config, string path, TimeP
             if (hosts.Find(h => pooler.Node.Length > 0 ? h.Name == pooler.Node : h.Hosts.Contains(pooler.Keeper.Host)).Hosts is { } beside)
             {
                 beside.AddRange(pooler.Host, pooler.Keeper.Host);
-                beside.AddRange(pooler.Node.Length > 0 && _config.VirtualAddress.IsEnabled ? [_config.VirtualAddress.Ip] : []);
+                var address = _config.AtSite(_config.SiteOf(pooler)).VirtualAddress;
+                beside.AddRange(pooler.Node.Length > 0 && address.IsEnabled ? [address.Ip] : []);
             }
             else
             {

@@ -12,14 +12,17 @@ internal sealed partial class ClusterConnection
     /// <param name="caFile">The CA's file on the application's host; null for tls.ca_file, where the poolers offer TLS.</param>
     /// <param name="readOnly">True for the poolers' read-only entry of that database.</param>
     /// <param name="selected">The names of the poolers to list; empty for all.</param>
+    /// <param name="site">The site to list first; null for the order of the file.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the configuration has no pooler.</exception>
     public async Task<(string Text, IReadOnlyList<string> Warnings)> GetConnectionStringAsync(
         ClientDriver driver, string? database, string? user, string? caFile, bool readOnly, IReadOnlyList<string> selected,
-        CancellationToken cancellationToken)
+        string? site, CancellationToken cancellationToken)
     {
         var poolers = await GetPoolersAsync(cancellationToken);
         var config = selected.Count == 0 ? _sites.Last.Config : ConnectionAdvice.Select(_sites.Last.Config, selected);
         poolers = [.. poolers.Where(pooler => selected.Count == 0 || config.Poolers.Any(listed => listed.Name == pooler.Name))];
+        site = site is null ? null : config.SiteNamed(site);
+        config = config with { Poolers = [.. config.Poolers.OrderBy(pooler => config.SiteOf(pooler) != site)] };
         database ??= config.Postgres.Database;
         var advice = ConnectionAdvice.For(
             driver, config, poolers, new ClientLogin(readOnly ? ConnectionAdvice.ReadEntryOf(database, poolers) : database, user, caFile));

@@ -188,7 +188,7 @@ internal sealed partial class ClusterConnection
         try
         {
             var observers = await site.Health.ReadAsync(cancellationToken);
-            return HealthConsensus.Judge(observers, site.Config.Nodes.Select(n => n.Name), site.Config.Health);
+            return HealthConsensus.Judge(observers, site.Config);
         }
         catch (PgClusterException)
         {

@@ -14,7 +14,7 @@ internal static class StoreOptions
         var etcd = config.Etcd;
         return new EtcdOptions
         {
-            Endpoints = [.. etcd.Endpoints.Select(e => new Uri(e))],
+            Endpoints = [.. etcd.Endpoints.Select(e => new Uri(e)).OrderBy(DistanceTo)],
             OwnEndpoint = etcd.Endpoints.Select(e => new Uri(e))
                 .Where(url => url.DnsSafeHost.Equals(ownHost, StringComparison.OrdinalIgnoreCase)).ToArray() is [var own] ? own : null,
             Namespace = etcd.Namespace,
@@ -29,6 +29,14 @@ internal static class StoreOptions
             ConnectTimeout = etcd.DialTimeout,
             KeepAliveTime = etcd.KeepAliveTime,
             KeepAliveTimeout = etcd.KeepAliveTimeout,
+        };
+
+        // A third place stays reachable when the link is cut, or a site is lost.
+        int DistanceTo(Uri member) => config.SiteOfHost(member.DnsSafeHost) switch
+        {
+            _ when !config.HasSites || member.DnsSafeHost == ownHost => 0,
+            "" => 1,
+            var site => site == config.SiteOfHost(ownHost) ? 2 : 3,
         };
     }
 }

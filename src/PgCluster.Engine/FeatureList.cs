@@ -2,6 +2,7 @@ using PgCluster.Engine.Features.Archive;
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Features.Switchover;
 using PgCluster.Engine.Features.VirtualAddress;
 
@@ -14,6 +15,6 @@ internal static class FeatureList
     public static IReadOnlyList<Feature> All { get; } =
     [
         new ArchiveFeature(), new MajorUpgradeFeature(), new BackupsFeature(), new SettingsFeature(), new SwitchoverFeature(),
-        new VirtualAddressFeature(),
+        new VirtualAddressFeature(), new SitesFeature(),
     ];
 }

@@ -42,7 +42,13 @@ public sealed record ClusterNode
     /// <summary>The node this standby streams from; null when none or unknown.</summary>
     public string? Upstream { get; init; }
 
-    /// <summary>Rack, zone or site; nodes of one domain may fail together.</summary>
+    /// <summary>The node's site.</summary>
+    public string Site { get; init => field = value ?? "main"; } = "main";
+
+    /// <summary>True for a node outside the active site. It is neither a synchronous standby nor promoted automatically.</summary>
+    public bool IsRemote { get; init; }
+
+    /// <summary>Rack or zone; nodes of one domain may fail together.</summary>
     public string FailureDomain { get; init => field = value?.Trim() ?? ""; } = "";
 
     /// <summary>The preference among equal candidates. A higher weight is preferred.</summary>

@@ -44,7 +44,19 @@ public sealed record ClusterSummary
     /// <summary>Why <see cref="FailoverTime"/> has that value; null if it has none.</summary>
     public string? FailoverTimeReason { get; init; }
 
-    /// <summary>The address for all clients; null if the cluster has none.</summary>
+    /// <summary>The site of the current or last primary; null if that is unknown.</summary>
+    public string? ActiveSite { get; init; }
+
+    /// <summary>The other site; null if the cluster has only one.</summary>
+    public string? RemoteSite { get; init; }
+
+    /// <summary>The bytes of WAL that <see cref="RemoteSite"/> has not confirmed; null when unknown.</summary>
+    public long? RemoteLagBytes { get; init; }
+
+    /// <summary>For how long the leader has waited for that confirmation; null when unknown.</summary>
+    public double? RemoteLagSeconds { get; init; }
+
+    /// <summary>The address for all clients, at the active site; null if there is none.</summary>
     public string? VirtualAddress { get; init; }
 
     /// <summary>The node that has <see cref="VirtualAddress"/>; null unless exactly one reports it.</summary>

@@ -146,6 +146,7 @@ internal static class PlaygroundFiles
                 Http = new HostPort(server.Host, server.HttpPort),
                 DataDirectory = paths.Data(server.Name),
                 LogFile = paths.ServerLog(server.Name),
+                Site = index < state.NodesAtMainSite ? SiteConfig.Main : state.Site!,
                 FailureDomain = string.Create(CultureInfo.InvariantCulture, $"zone{index + 1}"),
             }),
         ],

@@ -215,6 +215,7 @@ internal sealed class PlaygroundManager
             Password = options.Password ?? PlaygroundAccess.NewPassword(),
             Tls = options.Tls,
             Backup = options.Backup,
+            Site = options.Site,
             Servers = [],
             Etcd = [],
             Poolers = [],

@@ -28,6 +28,9 @@ internal sealed record PlaygroundOptions
     /// </summary>
     public bool Tls { get; init; }
 
+    /// <summary>The second site, which gets the last half of the nodes; null for none.</summary>
+    public string? Site { get; init; }
+
     /// <summary>True for a backup repository in the playground's directory.</summary>
     public bool Backup { get; init; }
 
@@ -69,6 +72,12 @@ internal sealed record PlaygroundOptions
         if (Backup && !Manager.Has(ManagerCapability.ServerControl))
         {
             throw Manager.Unsupported("managing backups", Name, "create the playground with the native manager");
+        }
+
+        if (Site is not null && (Nodes < 3 || Hosts is not null || SiteConfig.Normalize(Site) == SiteConfig.Main
+            || SiteConfig.NameKind.Parse(Site, null).Expected is not null))
+        {
+            throw Invalid(nameof(Site), "a second site needs the native manager, at least 3 nodes, and a simple name other than main");
         }
 
         Hosts?.Validate(this);

@@ -44,6 +44,11 @@ internal sealed record PlaygroundState
     /// <summary>True when the servers archive to a backup repository.</summary>
     public bool Backup { get; init; }
 
+    /// <inheritdoc cref="PlaygroundOptions.Site"/>
+    public string? Site { get; init; }
+
+    internal int NodesAtMainSite => Servers.Count - (Site is null ? 0 : Servers.Count / 2);
+
     /// <summary>The members of etcd.</summary>
     public required IReadOnlyList<EtcdMember> Etcd { get; init; }
 

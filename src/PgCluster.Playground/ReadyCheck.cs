@@ -18,8 +18,10 @@ internal sealed class ReadyCheck(PlaygroundRun run, bool usesSlots) : IAsyncDisp
             return $"{run.Primary.Name} to be the primary ({status.Evidence})";
         }
 
+        // Only the first node of a second site keeps streaming from the primary.
+        var direct = run.State.Servers.Skip(1).Take(run.State.NodesAtMainSite).ToList();
         var streaming = status.Standbys.Where(standby => standby.State == "streaming").ToList();
-        if (run.State.Servers.Skip(1).FirstOrDefault(server => streaming.All(standby => standby.Name != server.Name)) is { } missing)
+        if (direct.FirstOrDefault(server => streaming.All(standby => standby.Name != server.Name)) is { } missing)
         {
             return $"{missing.Name} to stream";
         }
@@ -27,8 +29,7 @@ internal sealed class ReadyCheck(PlaygroundRun run, bool usesSlots) : IAsyncDisp
         // Their agents let standbys stream through slots soon after they came up: a moment's interruption that is over before anybody works
         // here.
         if (usesSlots
-            && run.State.Servers.Skip(1)
-                .FirstOrDefault(server => !status.Slots.Any(s => s.Active && s.Name == SlotName.Of(server.Name))) is { } slotless)
+            && direct.FirstOrDefault(server => !status.Slots.Any(s => s.Active && s.Name == SlotName.Of(server.Name))) is { } slotless)
         {
             return $"{slotless.Name} to stream through its slot";
         }

@@ -1,6 +1,7 @@
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Faults;
 using PgCluster.Tests.Simulation.Oracles;
+using PgCluster.Tests.Simulation.Sites;
 using PgCluster.Tests.Simulation.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation;
@@ -24,7 +25,7 @@ internal sealed class Scenario
     {
         (_world, _cluster, _regression) = (world, new(world, regression?.Setup ?? ClusterSetup.Choose(seed, world.Dice)), regression);
         (_snapshots, _liveness) = (new(_cluster), new(_cluster));
-        _faults = [.. Catalogue.All.Where(f => f.Applies(_cluster.Setup))];
+        _faults = [.. (_cluster.Config.HasSites ? Catalogue.WithSites : Catalogue.All).Where(f => f.Applies(_cluster.Setup))];
         _cluster.Operator.RunsLocally = regression is null && Dice.Chance(0.25);
     }
 
@@ -56,6 +57,7 @@ internal sealed class Scenario
         await _world.Outside.After(Seconds(12));
         _world.Outside.Serve(_snapshots.RunAsync);
         new Durability(_cluster).Watch();
+        SiteOracle.Watch(_cluster);
         _ = AddressOracle.WatchAsync(_cluster);
         if (_regression is { Fault: var fault })
         {
@@ -174,7 +176,7 @@ internal sealed class Scenario
         }
 
         bool HasStandbyLease() => StandbyLeaseRecord.FromJson(_cluster.Etcd.Get(StoreKeys.StandbyLease)?.Value) is { } lease
-            && lease.Term == _cluster.LastLeader!.Term && lease.Grants.Count == _cluster.Nodes.Count - 1;
+            && lease.Term == _cluster.LastLeader!.Term && lease.Grants.Count == _cluster.Active.Count - 1;
     }
 
     private async Task DrillAsync()
@@ -224,7 +226,7 @@ internal sealed class Scenario
         _world.Trace?.Write("FAULT", $"{fault.Name} begins ({victim.Name}{(_isDrill ? ", alone" : "")})");
         var scene = new Scene(_cluster, victim, _snapshots, _isDrill, hold);
         var sparesPrimary = _isDrill && _cluster.Setup.Overrides.IsEmpty
-            && (fault.SparesPrimary(_cluster.Setup) || (fault.IsLocal && victim != _cluster.Primary && _cluster.Nodes.Count > 2));
+            && (fault.SparesPrimary(_cluster.Setup) || (fault.IsLocal && victim != _cluster.Primary && _cluster.Active.Count > 2));
         await (sparesPrimary ? scene.SparingPrimaryAsync(() => fault.RunAsync(scene)) : fault.RunAsync(scene));
         _world.Trace?.Write("FAULT", $"{fault.Name} has ended ({victim.Name})");
     }

@@ -27,12 +27,20 @@ internal sealed class AddressHelper
     public static IPEndPoint EndPointOf(ClusterConfig config) => IPEndPoint.Parse(VirtualAddressConfig.EndPointOf(config)?.ToString()
         ?? throw new PgClusterException(Reason.InvalidConfiguration, "virtual_address.ip is not set"));
 
+    /// <summary>The helper's unit does not name a node, so the request chooses among the configured addresses.</summary>
+    public static AddressHelper[] ForEachSite(ClusterConfig config) =>
+    [
+        .. config.SiteNames.Select(config.AtSite).Where(site => site.VirtualAddress.IsEnabled).DefaultIfEmpty(config)
+            .Select(site => new AddressHelper(site)),
+    ];
+
+    public bool IsAddressedBy(string request) => request.StartsWith($"{_endPoint} ", StringComparison.Ordinal);
+
     public string Execute(string request)
     {
         try
         {
-            return request.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [var address, var verb, .. var arguments]
-                && address == _endPoint.ToString()
+            return request.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, var verb, .. var arguments] && IsAddressedBy(request)
                 ? Execute(verb, arguments)
                 : $"the configuration file has the virtual address {_endPoint}; reload the agent";
         }

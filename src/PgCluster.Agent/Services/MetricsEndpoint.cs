@@ -94,6 +94,14 @@ internal sealed class MetricsEndpoint(
                 SafetyRule.StreamingStandbys(status));
         }
 
+        if (Report?.Site?.Link is { } link)
+        {
+            text.Gauge("pgcluster_site_receiving", "1 while the remote site receives WAL. Only on the leader.", link.IsReceiving ? 1 : 0);
+            text.Gauge("pgcluster_site_lag_bytes", "WAL that the remote site has not confirmed, in bytes; NaN if unknown.",
+                link.LagBytes ?? double.NaN);
+            text.Gauge("pgcluster_site_lag_seconds", "Time for which the leader has waited for that confirmation.", link.LagSeconds);
+        }
+
         if (Report?.FailoverTime is { } failover)
         {
             text.Gauge(

@@ -18,7 +18,7 @@ internal sealed class AddressAgentService : AddressAgent.AddressAgentBase, IAsyn
     public AddressAgentService(AgentLoop agent, string node, IClusterPeers peers, TimeProvider time)
     {
         var pooler = agent.Config.Poolers.FirstOrDefault(one => one.Node == node);
-        _host = new(agent.Config, pooler, peers, time);
+        _host = new(agent.Config.AtSite(agent.Config.Node(node).Site), pooler, peers, time);
         _console = pooler is null ? null : ControlledPooler.OpenConsole(pooler, time, ControlledPooler.TemplateOf(agent.Config, pooler));
         _agent = VirtualAddressFeature.Attach(agent, _host, _console);
     }

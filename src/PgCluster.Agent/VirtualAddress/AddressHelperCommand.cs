@@ -12,10 +12,10 @@ internal static class AddressHelperCommand
     {
         try
         {
-            var helper = new AddressHelper(ClusterConfiguration.Load(configFile, null).Config);
+            var helpers = AddressHelper.ForEachSite(ClusterConfiguration.Load(configFile, null).Config);
             while (Console.In.ReadLine() is { } request)
             {
-                Console.Out.WriteLine(helper.Execute(request));
+                Console.Out.WriteLine(helpers.FirstOrDefault(helper => helper.IsAddressedBy(request), helpers[0]).Execute(request));
             }
         }
         catch (PgClusterException e)

@@ -15,7 +15,7 @@ internal sealed class NodeRow(PSObject row)
     {
         Name = "", FailureDomain = Text("FailureDomain"), Weight = Number("Weight"), NoFailover = Flag("NoFailover"),
         NoSync = Flag("NoSync"), SyncPriority = Number("SyncPriority"), ReplicateFrom = List("ReplicateFrom"),
-        CloneFrom = Flag("CloneFrom"), NoLoadBalance = Flag("NoLoadBalance"), Tags = List("Tag") ?? List("Tags"),
+        CloneFrom = Flag("CloneFrom"), NoLoadBalance = Flag("NoLoadBalance"), Tags = List("Tag") ?? List("Tags"), Site = Text("Site"),
     };
 
     private string? Text(string column) => OptionTable.Text(row.Properties[column]?.Value).Trim() is [_, ..] text ? text : null;

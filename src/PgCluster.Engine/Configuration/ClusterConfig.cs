@@ -28,6 +28,8 @@ internal sealed record ClusterConfig
     /// <summary>The hosts that only vote.</summary>
     public ConfigList<WitnessConfig> Witnesses { get; init; } = [];
 
+    public ConfigList<SiteConfig> Sites { get; init; } = [];
+
     /// <summary>The receivers of notifications.</summary>
     public ConfigList<NotificationConfig> Notifications { get; init; } = [];
 

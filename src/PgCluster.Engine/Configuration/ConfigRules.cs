@@ -31,7 +31,9 @@ internal static class ConfigRules
             .. Cascades(config),
             .. SynchronousStandbys(config),
             .. config.Backup.Check(config.Manager),
-            .. config.VirtualAddress.Check(config),
+            .. VirtualAddressConfig.Check(config),
+            .. Unique("sites", config.Sites.Select(site => site.Name)),
+            .. SiteConfig.Check(config),
         ];
     }
 
@@ -181,7 +183,7 @@ internal static class ConfigRules
         }
 
         // The primary may be one of them.
-        var others = config.Nodes.Count(node => node.MayBeSynchronous) - 1;
+        var others = config.Nodes.Where(node => node.MayBeSynchronous).CountBy(node => node.Site).DefaultIfEmpty().Max(s => s.Value) - 1;
         if (synchronous.Mode != SynchronousMode.Performance && config.Nodes.Count > 0 && synchronous.Standbys > others)
         {
             yield return new(

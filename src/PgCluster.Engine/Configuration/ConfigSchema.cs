@@ -328,8 +328,10 @@ internal static class ConfigSchema
             { "log_file", OptionalPath, n => n.LogFile, (n, v) => n with { LogFile = v },
                 "File that receives the output of PostgreSQL when the agent starts it. Empty for a file in /var/log/postgresql "
                     + "or, if that is not writable, next to the data directory." },
+            { "site", SiteConfig.NameKind, n => n.Site, (n, v) => n with { Site = v },
+                "Site of the node. The primary leaves its site only on an operator's command, and no commit waits for the other site." },
             { "failure_domain", Text, n => n.FailureDomain, (n, v) => n with { FailureDomain = v },
-                "Rack, zone or site of the node. Nodes in the same failure domain are assumed to fail together." },
+                "Rack or zone of the node. Nodes in the same failure domain are assumed to fail together." },
             { "weight", Integer("number", int.MinValue, int.MaxValue), n => n.Weight, (n, v) => n with { Weight = v },
                 "Priority among otherwise equal nodes, for promotion and for replication roles. The higher weight is preferred." },
             { "no_failover", TrueOrFalse, n => n.NoFailover, (n, v) => n with { NoFailover = v }, "Never promote this node." },
@@ -355,6 +357,8 @@ internal static class ConfigSchema
             { "port", Port, p => p.Port, (p, v) => p with { Port = v }, "Port that clients connect to." },
             { "node", Text, p => p.Node, (p, v) => p with { Node = v },
                 "Name of the node on whose host the pooler runs. Empty for a pooler on an application host." },
+            { "site", SiteConfig.OptionalNameKind, p => p.Site, (p, v) => p with { Site = v },
+                "Site of a pooler on an application host. Empty for neither site." },
             { "keeper", Address, p => p.Keeper, (p, v) => p with { Keeper = v },
                 "gRPC address of the pooler's controller: the node's agent, or the proxy on an application host.",
                 Fallback.From("nodes.agent of poolers.node") },
@@ -377,6 +381,7 @@ internal static class ConfigSchema
                 "Template from which poolers.config_file is generated." },
         },
         WitnessConfig.Section(),
+        SiteConfig.Section(),
         NotificationConfig.Section(),
     ];
 

@@ -39,7 +39,10 @@ internal sealed record NodeConfig
     /// <summary>File that takes the server's output when the agent starts it; empty for the default.</summary>
     public string LogFile { get; init; } = "";
 
-    /// <summary>Rack, zone or site; nodes of one domain may fail together.</summary>
+    /// <summary>See <see cref="SiteLayout"/>.</summary>
+    public string Site { get; init => field = SiteConfig.Normalize(value); } = SiteConfig.Main;
+
+    /// <summary>Rack or zone; nodes of one domain may fail together.</summary>
     public string FailureDomain { get; init => field = value?.Trim() ?? ""; } = "";
 
     /// <summary>Preference among equals; higher is taken first.</summary>

@@ -14,6 +14,9 @@ internal sealed record PoolerConfig
     /// <summary>The node on the same host; empty on an application host.</summary>
     public string Node { get; init; } = "";
 
+    /// <summary>The site of a pooler on an application host; empty for none.</summary>
+    public string Site { get; init; } = "";
+
     /// <summary>The address of its controller. Loading defaults it to the agent of <see cref="Node"/>.</summary>
     public required HostPort Keeper { get; init; }
 

@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>The address through which clients reach the pooler of one node at a time.</summary>
 internal sealed record VirtualAddressConfig
 {
-    private static readonly ConfigKind<string> UnicastAddress = new TextKind<string>(
+    public static readonly ConfigKind<string> UnicastAddress = new TextKind<string>(
         "IP address", "an IPv4 or IPv6 address of a host, without a prefix length or a port",
         (text, _) => (text.Length == 0 ? "" : Normalize(text)) is { } ip ? new(ip) : null, text => text);
 
@@ -38,19 +38,25 @@ internal sealed record VirtualAddressConfig
             + "cluster name are appended." },
     };
 
-    internal IEnumerable<ConfigViolation> Check(ClusterConfig config) =>
-        FindError(config) is { } error ? [new(["virtual_address.ip"], $"virtual_address.ip {error}")] : [];
+    internal static IEnumerable<ConfigViolation> Check(ClusterConfig config) =>
+        from option in config.Sites.Select((site, i) => (Path: $"sites[{i}].virtual_address", Ip: site.VirtualAddress))
+            .Prepend((Path: "virtual_address.ip", config.VirtualAddress.Ip))
+        let error = (config.VirtualAddress with { Ip = option.Ip }).FindError(config)
+        where error is not null
+        select new ConfigViolation([option.Path], $"{option.Path} {error}");
 
     private static int[] PortsOf(ClusterConfig config) =>
         [.. config.Poolers.Where(pooler => pooler.Node.Length > 0).Select(pooler => pooler.Port).Distinct()];
 
     private string? FindError(ClusterConfig config) => config switch
     {
-        _ when !IsEnabled => Callback.Count == 0 ? null : "is required with virtual_address.callback",
+        _ when !IsEnabled => Callback.Count == 0 || config.Sites.Count > 0 ? null : "is required with virtual_address.callback",
         _ when !config.Manager.Has(ManagerCapability.ServerControl) => "requires cluster.manager = \"native\"",
         _ when PortsOf(config).Length != 1 => "requires poolers on the nodes, all with the same port",
         _ when config.Nodes.Select(n => n.Host).Concat(config.Witnesses.Select(w => w.Host)).Concat(config.Poolers.Select(p => p.Host))
             .Any(host => Normalize(host) == Ip) => "is the address of a host; choose an unused address",
+        _ when config.Sites.Select(site => site.VirtualAddress).Append(config.VirtualAddress.Ip).Count(ip => ip == Ip) > 1 =>
+            "is used twice; each site needs its own address",
         _ => null,
     };
 }

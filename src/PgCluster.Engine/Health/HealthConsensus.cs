@@ -14,21 +14,25 @@ internal static class HealthConsensus
     public static int Needed(QuorumRule rule, int voters) =>
         rule == QuorumRule.HalfOrMore ? Math.Max(1, (voters + 1) / 2) : (voters / 2) + 1;
 
+    public static ConsensusView Judge(IReadOnlyList<ObserverView> observers, ClusterConfig config) =>
+        Judge(observers, config.Nodes.Select(node => node.Name), config.Health, config.HasSites ? config.AreApart : null);
+
     /// <param name="observers">The last report of each observer.</param>
     /// <param name="nodes">The nodes to judge even if no observer reports on them.</param>
-    public static ConsensusView Judge(IReadOnlyList<ObserverView> observers, IEnumerable<string> nodes, HealthConfig config)
+    /// <param name="areApart">Whether an observer is at another site than a node, and so has no vote on it.</param>
+    public static ConsensusView Judge(
+        IReadOnlyList<ObserverView> observers, IEnumerable<string> nodes, HealthConfig config, Func<string, string, bool>? areApart = null)
     {
         var voters = observers.Where(o => o.AttemptAge < config.ObserverTimeout).OrderBy(o => o.Observer, StringComparer.Ordinal).ToArray();
         var present = voters.Where(o => o.AttemptAge < config.FailoverTimeout).Select(o => o.Observer).ToArray();
-        var needed = Needed(config.Quorum, voters.Length);
         var all = nodes.Concat(voters.SelectMany(o => o.Report.Votes).Select(v => v.Node)).Distinct(StringComparer.Ordinal)
             .Order(StringComparer.Ordinal);
-        return new ConsensusView([.. voters.Select(o => o.Observer)], present, needed, [.. all.Select(Judge)]);
+        return new([.. voters.Select(o => o.Observer)], present, Needed(config.Quorum, voters.Length), [.. all.Select(Judge)]);
 
         HealthVerdict Judge(string node)
         {
-            var votes = voters.Select(o => Vote(o, node, config)).ToArray();
-            var healthy = votes.Count(v => v.Healthy);
+            var votes = voters.Where(o => areApart?.Invoke(o.Observer, node) != true).Select(o => Vote(o, node, config)).ToArray();
+            var (healthy, needed) = (votes.Count(v => v.Healthy), Needed(config.Quorum, votes.Length));
 
             // An expired vote does not count against a node, or a reader that has just reconnected to etcd would find all nodes unhealthy.
             // An observer's votes expire at different times, so it can still be present when this vote has expired.

@@ -26,7 +26,7 @@ internal static class HealthRows
                 Suspended = suspended.GetValueOrDefault(node.Name)?.ToString(),
                 HealthyVotes = verdict?.HealthyVotes ?? 0,
                 Needed = verdict?.Needed ?? 0,
-                Voters = consensus?.Voters.Count ?? 0,
+                Voters = verdict?.Votes.Count ?? 0,
                 LatencyMs = probe?.Latency.TotalMilliseconds ?? 0,
                 Evidence = probe?.Detail ?? "",
                 Votes = verdict?.Votes ?? [],
@@ -37,7 +37,7 @@ internal static class HealthRows
     /// <param name="observers">The last report of each observer.</param>
     public static QuorumStatus Quorum(ClusterConfig config, IReadOnlyList<ObserverView> observers)
     {
-        var view = HealthConsensus.Judge(observers, config.Nodes.Select(n => n.Name), config.Health);
+        var view = HealthConsensus.Judge(observers, config);
         var names = observers.Select(o => o.Observer).Union(config.Nodes.Select(n => n.Name), StringComparer.Ordinal)
             .Order(StringComparer.Ordinal).ToArray();
         return new QuorumStatus

@@ -13,7 +13,7 @@ internal sealed class HealthWatch(ClusterConfig config, IClusterStore store, Tim
     private readonly VoteLedger _ledger = new(time);
 
     /// <summary>The current consensus.</summary>
-    public ConsensusView Now() => HealthConsensus.Judge(_ledger.Views(), config.Nodes.Select(n => n.Name), config.Health);
+    public ConsensusView Now() => HealthConsensus.Judge(_ledger.Views(), config);
 
     /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)

@@ -62,8 +62,8 @@ internal sealed class ElectionBallot(ClusterState state)
     {
         var limit = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         var asked = config.Nodes.Select(n => (Node: n,
-            Answer: n.Name == lost
-                ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "is the current leader"))
+            Answer: WhyNotAsked(n) is { } why
+                ? Task.FromResult<(NodeReport? Report, string Silence)>((null, why))
                 : AskAsync(n, ask, limit.Token)))
             .ToArray();
 
@@ -90,6 +90,11 @@ internal sealed class ElectionBallot(ClusterState state)
                 .Select(a => a.Node.Name)
         ];
         return Verdict = DecideNow();
+
+        // No commit waits for the remote site, so its votes matter only if the records or the other votes prove too little.
+        string? WhyNotAsked(NodeConfig node) => node.Name == lost ? "is the current leader"
+            : config.AreApart(node.Name, LastLeader?.Node) && !RecordsAreOutdated && !IsOverdue ? "was not asked"
+            : null;
 
         ElectionVerdict DecideNow() => Decide(
             config,
@@ -127,6 +132,7 @@ internal sealed class ElectionBallot(ClusterState state)
         {
             var (report, silence) = answerOf(node);
             var barred = node.NoFailover ? "is marked no_failover"
+                : config.AreApart(node.Name, LastLeader?.Node) ? $"is at the remote site {node.Site}"
                 : state.SuspendedNodes.TryGetValue(node.Name, out var suspended) ? $"is {suspended}"
                 : report?.CannotLead is { } obstacle ? $"cannot become the leader: {obstacle}"
                 : null;

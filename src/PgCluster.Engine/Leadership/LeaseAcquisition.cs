@@ -22,6 +22,7 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
             ExpiredHeartbeat = state.Leader is { } leader
                 && node.Silence.UntilExpired(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero ? state.Heartbeat : null,
             RecordsAreOutdated = node.Records.IsOutdated,
+            RemoteSite = node.Config.AreApart(node.Self.Name, state.LastLeader?.Node) ? node.Self.Site : null,
             IsPromised = node.Promises.IsPromised,
         });
         if (admission is { Refusal: { } refusal, AwaitsFindings: false })

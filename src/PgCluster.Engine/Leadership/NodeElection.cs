@@ -122,7 +122,8 @@ internal sealed class NodeElection(NodeContext node, NodeVoter voter)
         var began = node.History.Now;
         if (state.LastLeader is { } lost && _reportedTerm != lost.Term
             && await node.Store.GetReportsAsync(cancellationToken) is var reports
-            && !reports.Any(r => CommitQuorum.IsStandby(r.Postgres) && lost.MayBeReplacedBy(r.Name)))
+            && !reports.Any(r => CommitQuorum.IsStandby(r.Postgres) && lost.MayBeReplacedBy(r.Name)
+                && !node.Config.AreApart(r.Name, lost.Node)))
         {
             var verdict = new ElectionBallot(state).Rehearse(node.Config, reports, node.IsHealthy);
             await ReportNoWinnerAsync(lost, verdict, began, cancellationToken);

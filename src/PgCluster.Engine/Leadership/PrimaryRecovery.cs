@@ -15,7 +15,7 @@ internal sealed class PrimaryRecovery(
         && node.Lease is { IsHeld: true, Enforced: true } && ReleasesLeadership(last.Policy);
 
     public bool ReleasesLeadership(SynchronousPolicyRecord? policy) => CrashRule.ReleasesLeadership(
-        node.Config, node.Self, policy, leader.LastServing?.Server, _restarts.Select(restart => node.Time.GetElapsedTime(restart)));
+        node.OwnSite, node.Self, policy, leader.LastServing?.Server, _restarts.Select(restart => node.Time.GetElapsedTime(restart)));
 
     /// <summary>Reacquires the lease that this node's previous agent held. Returns false if that fails.</summary>
     public async Task<bool> EnsureLeaseAsync(PostgresStatus server, CancellationToken cancellationToken) =>

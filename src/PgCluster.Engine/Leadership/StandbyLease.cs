@@ -117,8 +117,8 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     {
         lock (_sync)
         {
-            string[] available = [.. node.Others.Where(name => node.IsHealthy(name) != false && (Streams(name) || IsExpected(name)))];
-            _wanted = FailoverTimeRule.Decide(node.Config, node.Self.Name, available, _silenceRecord, node.Time.GetUtcNow());
+            string[] available = [.. node.Neighbors.Where(name => node.IsHealthy(name) != false && (Streams(name) || IsExpected(name)))];
+            _wanted = FailoverTimeRule.Decide(node.OwnSite, node.Self.Name, available, _silenceRecord, node.Time.GetUtcNow());
             node.FailoverTime = !_wanted.UsesStandbyLease || (_binding is not null && IsWanted)
                 ? _wanted
                 : FailoverTimeRule.WithoutLease(node.Config, FailoverTime.LeaderTtl, WhyUnused());
@@ -229,7 +229,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     private void Renew(CancellationToken cancellationToken)
     {
-        foreach (var name in node.Others.Where(name => _requests.GetValueOrDefault(name)?.IsCompleted != false))
+        foreach (var name in node.Neighbors.Where(name => _requests.GetValueOrDefault(name)?.IsCompleted != false))
         {
             _requests[name] = RenewAsync(name, cancellationToken);
         }

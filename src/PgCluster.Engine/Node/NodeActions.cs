@@ -26,7 +26,7 @@ internal sealed class NodeActions(
             failover.OnPrimaryServes(server);
             await leader.RecordProgressAsync(server, state, situation.OperationRuns, cancellationToken);
             await node.EachDutyAsync(duty => duty.LeadAsync(state, cancellationToken));
-            var withAllStandbys = node.Config.Nodes.Any(n => n.Cascades)
+            var withAllStandbys = node.Config.HasSites || node.Config.Nodes.Any(n => n.Cascades)
                 ? (await node.ReadCascadeAsync(node.Self.Name, cancellationToken)).WithIndirectStandbys(server)
                 : server;
             await _slots.ReconcileAsync(withAllStandbys, null, cancellationToken);

@@ -28,6 +28,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// <summary>The timer that starts the server again if the operation that stopped it never finishes.</summary>
     internal Task ReturnTimer => _returnTimer;
 
+    /// <summary>Behind a cut link, their WAL senders would delay a shutdown for wal_sender_timeout.</summary>
+    private IEnumerable<string> RemoteNodes => _node.Others.Except(_node.Neighbors);
+
     /// <summary>
     /// Waits until no operation has the server stopped. An abandoned operation is resolved first. The timer of an operation that is already
     /// resolved is not awaited.
@@ -69,7 +72,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 
-        await TerminateWalSendersAsync(status, LaggingNodes(status, target), cancellationToken);
+        await TerminateWalSendersAsync(status, [.. LaggingNodes(status, target), .. RemoteNodes.Except([target])], cancellationToken);
         var shutdown = await _node.Server.Process.StopAsync(mode, cancellationToken);
         await _node.MarkDeposedAsync();
 
@@ -313,7 +316,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
         // Do not use the caller's token from here on: once the server is told to stop, it must be started again.
         await _node.Jobs.CancelAsync("an operator requested a restart");
-        await TerminateWalSendersAsync(status, [], CancellationToken.None);
+        await TerminateWalSendersAsync(status, [.. RemoteNodes], CancellationToken.None);
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
         await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout);

@@ -37,6 +37,8 @@ internal sealed class NodeContext : AgentContext
         Promises = new FailsafePromises(Config, Notes, time);
         FilePolicy = ClusterPolicy.Of(Config);
         Others = [.. Config.Nodes.Select(n => n.Name).Where(name => name != self.Name)];
+        OwnSite = Config.AtSite(self.Site);
+        Neighbors = [.. Others.Where(name => !Config.AreApart(name, self.Name))];
         _servedAt = time.GetTimestamp();
         (Work, Rejoin, _storeTrouble) = (work, new(time), new(time));
         Guard = new WatchdogStarter(guard, logger);
@@ -63,6 +65,18 @@ internal sealed class NodeContext : AgentContext
 
     /// <summary>The names of the other nodes.</summary>
     public IReadOnlyList<string> Others { get; }
+
+    /// <summary>The names of the other nodes at this node's site.</summary>
+    public IReadOnlyList<string> Neighbors { get; }
+
+    /// <summary>The configuration in force, reduced to this node's site.</summary>
+    public ClusterConfig OwnSite { get; private set; }
+
+    /// <summary>True if the last round found the other site active.</summary>
+    public bool IsRemote => Config.AreApart(Self.Name, State?.LastLeader?.Node);
+
+    /// <summary>True if this node prefers another standby to the leader as its upstream.</summary>
+    public bool Cascades => Config.UpstreamsOf(Self, State?.LastLeader?.Node).Count > 0;
 
     /// <summary>The <see cref="ClusterPolicy"/> of this agent's file.</summary>
     public IReadOnlyDictionary<string, string> FilePolicy { get; }
@@ -182,8 +196,11 @@ internal sealed class NodeContext : AgentContext
 
     public void NoteClusterReleased() => IsReleased = true;
 
-    public void ApplyPolicy(IReadOnlyDictionary<string, string>? policy) =>
+    public void ApplyPolicy(IReadOnlyDictionary<string, string>? policy)
+    {
         (Policy, Config) = (policy, ClusterPolicy.Apply(policy, _membership.Config));
+        OwnSite = Config.AtSite(Self.Site);
+    }
 
     public Task<ClusterState> ReadStateAsync(CancellationToken cancellationToken) => ReadStateAsync([], cancellationToken);
 
@@ -374,7 +391,7 @@ internal sealed class NodeContext : AgentContext
     public async Task<NodeReport?> ReportOfAsync(string name, CancellationToken cancellationToken) =>
         await Store.GetAsync(StoreKeys.Nodes + name, cancellationToken) is { } entry ? NodeReport.FromJson(entry.Value) : null;
 
-    /// <summary>Reads the reports of all nodes. Only a cluster with cascading standbys or clone_from needs them.</summary>
+    /// <summary>Reads the reports of all nodes. Only a cluster with cascading standbys, clone_from or sites needs them.</summary>
     public async Task<CascadeRule> ReadCascadeAsync(string leader, CancellationToken cancellationToken) =>
         new(Config, leader, await Store.GetReportsAsync(cancellationToken));
 

@@ -74,6 +74,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
             StoppedByAgent = node.Intent.StoppedByAgent,
             Stranded = node.Rejoin.NeedsInspection(status, leader?.Term, report?.Postgres, node.Config.Failover.FollowTimeout / 3),
             ElectionIsOverdue = node.ElectionIsOverdue,
+            IsRemote = node.IsRemote,
             Unfit = unfit,
             Promised = node.Promises.IsPromised,
             Mode = node.Config.Failover.Mode,
@@ -98,7 +99,7 @@ internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, 
         var suspected = node.Silence.UntilSuspected(leader, state.LastLeader, state.Heartbeat);
         var killed = node.Silence.UntilKilled(leader, state.LastLeader, state.Heartbeat);
         var mayBeReplaced = node.Config.Failover.Mode == FailoverMode.Automatic && !state.IsSuspended && !state.IsReleased
-            && !node.Promises.IsPromised;
+            && !node.Promises.IsPromised && !node.IsRemote;
         failover.OnOtherLeader(leader, suspected, killed, mayBeReplaced);
         NextSilence = suspected > TimeSpan.Zero ? suspected : killed;
         return killed == TimeSpan.Zero ? null : leader;

@@ -23,10 +23,12 @@ internal sealed class ClusterObserver(ClusterScope cluster)
     public async Task<IReadOnlyList<NodeObservation>> AskAgentsAsync(CancellationToken cancellationToken)
     {
         var suspended = SuspendedAsync(cancellationToken);
+        var last = _config.HasSites ? LastLeaderAsync(cancellationToken) : Task.FromResult<LastLeader?>(null);
         var answers = await Task.WhenAll(_config.Nodes.Select(n => AskAsync(n, cancellationToken)));
         (NodeConfig Node, NodeReport? Report, string Error)[] reports = [.. answers.Select(a => (a.Node, a.Report, a.Error))];
         var ahead = await FindAheadAsync(reports, cancellationToken);
-        return [.. Combine(reports, await suspended, ahead).Zip(answers, (node, answer) => node with { IsPgcm = answer.IsPgcm })];
+        var nodes = Combine(reports, await suspended, ahead, (await last)?.Node);
+        return [.. nodes.Zip(answers, (node, answer) => node with { IsPgcm = answer.IsPgcm })];
     }
 
     /// <summary>Observes every pooler that is configured or has registered in etcd.</summary>
@@ -65,7 +67,8 @@ internal sealed class ClusterObserver(ClusterScope cluster)
             var proxy = cluster.Manager.Has(ManagerCapability.Agents) || pooler.State == PoolerState.Unreachable
                 ? reports.GetValueOrDefault(pooler.Name)
                 : new ProxyReport(pooler.Name, 0, pooler.PointsTo, pooler.RepointError, "");
-            return new PoolerObservation(pooler, proxy, p.Configured);
+            var site = _config.Poolers.FirstOrDefault(one => one.Name == pooler.Name) is { } listed ? _config.SiteOf(listed) : null;
+            return new PoolerObservation(pooler, proxy, p.Configured) { Site = site };
         }));
     }
 
@@ -81,6 +84,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
             Cluster = _config.Name,
             Manager = cluster.Manager,
             SynchronousMode = _config.Synchronous.Mode,
+            SynchronousStandbys = _config.Synchronous.Standbys,
             ExternalSlots = [.. _config.Rejoin.ExternalSlots],
             Store = await health,
             Nodes = await nodes,
@@ -167,13 +171,14 @@ internal sealed class ClusterObserver(ClusterScope cluster)
     /// <param name="answers">Each node's report, or the reason why there is none.</param>
     /// <param name="suspended">The nodes out of service.</param>
     /// <param name="ahead">The result of <see cref="FindAheadAsync"/>: the lag of these standbys is unknown, not 0.</param>
+    /// <param name="lastLeader">It determines the active site. Null to use the running primary.</param>
     public IReadOnlyList<NodeObservation> Combine(
         IReadOnlyList<(NodeConfig Node, NodeReport? Report, string Error)> answers,
         IReadOnlyDictionary<string, NodeSuspension> suspended,
-        IReadOnlyCollection<string>? ahead = null)
+        IReadOnlyCollection<string>? ahead = null, string? lastLeader = null)
     {
-        var primary =
-            answers.FirstOrDefault(a => a.Report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running }).Report?.Postgres;
+        var leader = answers.FirstOrDefault(a => a.Report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running }).Report;
+        var primary = leader?.Postgres;
         return [.. answers.Select(a =>
         {
             var server = a.Report?.Postgres;
@@ -198,6 +203,8 @@ internal sealed class ClusterObserver(ClusterScope cluster)
                         : null,
                     LagSeconds = isAhead ? null : server?.ReplayLagSeconds,
                     Upstream = server?.UpstreamAddress is { } upstream ? NameOf(upstream) : null,
+                    Site = a.Node.Site,
+                    IsRemote = _config.AreApart(a.Node.Name, lastLeader ?? leader?.Name),
                     FailureDomain = a.Node.FailureDomain,
                     Weight = a.Node.Weight,
                     NoFailover = a.Node.NoFailover,

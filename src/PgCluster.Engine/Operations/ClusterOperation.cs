@@ -162,7 +162,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         foreach (var name in standbys.Where(name => !primary.Standbys.Any(s => s.Name == name && s.State == "streaming")))
         {
             var server = NodeReport.FromJson((await Store.GetAsync(StoreKeys.Nodes + name, cancellationToken))?.Value ?? "")?.Postgres;
-            var isIndirect = Config.Nodes.Any(n => n.Name == name && n.Cascades);
+            var isIndirect = Config.Nodes.Any(n => n.Name == name && Config.UpstreamsOf(n, Plan.From).Count > 0);
             try
             {
                 server = isIndirect || server?.ApplyDelayMs > 0 ? await ServerOfAsync(name, cancellationToken) : null;

@@ -12,6 +12,9 @@ internal sealed record ClusterView
     /// <summary>synchronous.mode in the caller's configuration.</summary>
     public SynchronousMode SynchronousMode { get; init; } = SynchronousMode.Manual;
 
+    /// <summary>synchronous.standbys in the caller's configuration.</summary>
+    public int SynchronousStandbys { get; init; } = 1;
+
     /// <summary>rejoin.external_slots in the caller's configuration.</summary>
     public IReadOnlyList<string> ExternalSlots { get; init; } = [];
 
@@ -74,6 +77,13 @@ internal sealed record ClusterView
 
     /// <summary>The only primary; null when there is none or more than one.</summary>
     public NodeObservation? Primary => RunningPrimaries.Take(2).ToArray() is [var only] ? only : null;
+
+    /// <summary>Null if the cluster has two sites and no known leader.</summary>
+    public string? ActiveSite =>
+        Nodes.Where(n => !n.Node.IsRemote).Select(n => n.Node.Site).Distinct().ToArray() is [var only] ? only : null;
+
+    /// <summary>Null if the cluster has one site, or no known leader.</summary>
+    public string? RemoteSite => Nodes.FirstOrDefault(n => n.Node.IsRemote)?.Node.Site;
 
     /// <summary>The evidence for a check that found no primary: the role and state of each node.</summary>
     public string NoPrimaryEvidence =>
@@ -140,6 +150,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>True when the node's agent responds, whether it is PgCluster's or pgsql-cluster-manager's.</summary>
     public bool Answers => Postgres is not null || IsPgcm;
 
+    /// <summary>True when its agent may choose another standby as its upstream.</summary>
+    public bool MayCascade => Node.ReplicateFrom.Count > 0 || Node.IsRemote;
+
     /// <summary>True when its server accepts connections.</summary>
     public bool AcceptsConnections => Node.State is NodeState.Running or NodeState.NotStreaming;
 
@@ -154,6 +167,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
 internal sealed record PoolerObservation(PoolerInfo Pooler, ProxyReport? Proxy, bool Configured)
 {
     public string Name => Pooler.Name;
+
+    /// <summary>Null or empty for a pooler at neither site.</summary>
+    public string? Site { get; init; }
 
     /// <summary>True when a planned failover or a restart of the primary pauses this pooler.</summary>
     public bool ShouldPause => Pooler is { State: PoolerState.Active, Obstacle: null };

@@ -10,6 +10,7 @@ internal sealed class NodeRejoin(NodeContext node)
     private static readonly TimeSpan BaseBackupRetryInterval = TimeSpan.FromHours(1);
 
     private readonly StartBackoff _pause = new(node.Time);
+    private readonly RelayWait _relay = new(node);
     private readonly UpstreamWatch _upstreams = new(node.Self, node.Config, node.Time);
 
     // When a readable standby was last stopped for a base backup that then failed; 0 for never.
@@ -27,13 +28,7 @@ internal sealed class NodeRejoin(NodeContext node)
     /// <summary>Keeps a running standby pointed to its upstream, which is the leader unless it cascades.</summary>
     public async Task FollowAsync(NodeSituation situation, SynchronousPolicyRecord? synchronous, CancellationToken cancellationToken)
     {
-        var upstream = node.LeaderOf(situation);
-        if (node.Self.Cascades && await node.ReadCascadeAsync(upstream.Name, cancellationToken) is var cluster
-            && _upstreams.Choose(upstream.Name, cluster, situation.Server, node.IsSuspended) is var chosen && chosen != upstream.Name)
-        {
-            upstream = StandbyAt(chosen, cluster, situation.Server);
-        }
-
+        var upstream = await ChooseUpstreamAsync(situation, cancellationToken);
         var streams = situation.Server.UpstreamAddress == NodeContext.TextOf(upstream);
         if (streams && node.Rejoin.StrandedSince == 0)
         {
@@ -109,7 +104,8 @@ internal sealed class NodeRejoin(NodeContext node)
 
         // This standby still serves reads. If its base backup fails (a full disk, for example), do not stop it again and again.
         var serves = plan.Method == RejoinMethod.Clone && CommitQuorum.IsStandby(situation.Server);
-        if (serves && _baseBackupFailedAt != 0 && node.Time.GetElapsedTime(_baseBackupFailedAt) < BaseBackupRetryInterval)
+        if ((serves && _baseBackupFailedAt != 0 && node.Time.GetElapsedTime(_baseBackupFailedAt) < BaseBackupRetryInterval)
+            || (plan.Method == RejoinMethod.Clone && await _relay.PostponesBaseBackupAsync(leader.Name, cancellationToken)))
         {
             return;
         }
@@ -197,6 +193,29 @@ internal sealed class NodeRejoin(NodeContext node)
         }
     }
 
+    private async Task<UpstreamAddress> ChooseUpstreamAsync(NodeSituation situation, CancellationToken cancellationToken)
+    {
+        var (leader, server) = (node.LeaderOf(situation), situation.Server);
+        if (!node.Cascades)
+        {
+            return leader;
+        }
+
+        var cluster = await node.ReadCascadeAsync(leader.Name, cancellationToken);
+        var chosen = _upstreams.Choose(leader.Name, cluster, server, node.IsSuspended);
+
+        // If every remote node waited for the leader behind a cut link, each would fetch the missed WAL through that link.
+        if (chosen == leader.Name && node.IsRemote && CascadeRule.UpstreamOf(node.Config, server) is { } relay
+            && node.Neighbors.Contains(relay)
+            && !await node.PostgresAnswersAsync(leader.Name, node.Config.Health.ProbeTimeout, cancellationToken))
+        {
+            _upstreams.Reprieve();
+            chosen = relay;
+        }
+
+        return chosen == leader.Name ? leader : StandbyAt(chosen, cluster, server);
+    }
+
     private static string KindOf(RejoinPlan plan) => plan.Method switch
     {
         RejoinMethod.Rewind => JobKinds.Rewind,
@@ -265,7 +284,7 @@ internal sealed class NodeRejoin(NodeContext node)
     private async Task<RejoinResult> CloneAsync(
         RunningJob job, RejoinPlan plan, UpstreamAddress leader, CancellationToken cancellationToken)
     {
-        if ((node.Self.Cascades || node.Config.Nodes.Any(n => n.CloneFrom))
+        if ((node.Cascades || node.IsRemote || node.Config.Nodes.Any(n => n.CloneFrom))
             && await node.ReadCascadeAsync(leader.Name, cancellationToken) is var cluster && cluster.BackupSource(node.Self) is { } source)
         {
             try

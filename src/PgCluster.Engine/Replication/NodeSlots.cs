@@ -149,7 +149,7 @@ internal sealed class NodeSlots
             NodeLog.FormerSlotsDropped(_node.Logger, string.Join(", ", dropped));
         }
 
-        if (LogicalSlots.MissingSettings(_node.Config, server, leaderSlots, _node.Self.Cascades) is { Count: > 0 } missing)
+        if (LogicalSlots.MissingSettings(_node.Config, server, leaderSlots, _node.Cascades) is { Count: > 0 } missing)
         {
             NodeLog.ReplicationSettings(_node.Logger, string.Join(", ", missing.Select(s => $"{s.Key} = '{s.Value}'")));
             await _node.Server.Settings.SetAsync(missing, cancellationToken);

@@ -75,7 +75,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     /// <summary>See <see cref="INodeAgent.AdjustRolesAsync"/>.</summary>
     public async Task<RolePlan> AdjustAsync(RoleAdjustmentRequest asked, CancellationToken cancellationToken)
     {
-        var request = RoleTargets.Of(_node.Config, asked.MaxSteps == 0 ? RoleRounds.MostSteps : asked.MaxSteps)
+        var request = RoleTargets.Of(_node.OwnSite, asked.MaxSteps == 0 ? RoleRounds.MostSteps : asked.MaxSteps)
             ?? throw new PgClusterException(
                 Reason.InvalidConfiguration,
                 "replication roles are not managed while synchronous.mode is manual; "
@@ -110,7 +110,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     /// <summary>Observes the members, and adjusts their roles if a round is due.</summary>
     private async Task ReconcileAsync(CancellationToken cancellationToken)
     {
-        if (RoleTargets.Of(_node.Config, RoleRounds.MostSteps) is not { } request)
+        if (RoleTargets.Of(_node.OwnSite, RoleRounds.MostSteps) is not { } request)
         {
             return;
         }
@@ -170,7 +170,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         }
 
         var (record, now) = (watch.Last, Now);
-        return [.. _node.Config.Nodes.Select(n =>
+        return [.. _node.OwnSite.Nodes.Select(n =>
         {
             var (role, suspension) = (RoleOf(n.Name, record, status), _node.SuspendedNodes.GetValueOrDefault(n.Name));
             var verdict = Judge(n.Name, status);

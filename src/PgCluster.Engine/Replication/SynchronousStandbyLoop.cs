@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Replication;
 internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<string, bool> isVoter, TimeProvider time, ILogger logger)
 {
     private readonly NodeConfig _self = node.Self;
-    private readonly StandbyWatch _standbys = new(node.Self, node.Config, node.IsHealthy, node.IsSuspended, isVoter, node.IsCutOff, time);
+    private readonly StandbyWatch _standbys = new(node.Self, node.OwnSite, node.IsHealthy, node.IsSuspended, isVoter, node.IsCutOff, time);
     private (string Names, int Timeline, string? System) _seen;
     private long _seenAt;
     private bool _isAlone;
@@ -107,8 +107,8 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
         }
 
         var present = SynchronousList.Parse(before.SynchronousStandbyNames);
-        var own = Inherited(present, node.Config, _self, IsThere, state.Synchronous)
-            ?? First(present, node.Config, _self, IsThere, state.SuspendedNodes.ContainsKey, isVoter, state.LastLeader?.Node);
+        var own = Inherited(present, node.OwnSite, _self, IsThere, state.Synchronous)
+            ?? First(present, node.OwnSite, _self, IsThere, state.SuspendedNodes.ContainsKey, isVoter, state.LastLeader?.Node);
         if (!own.IsSameAs(present))
         {
             await SetAsync(own, cancellationToken);
@@ -126,8 +126,8 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
     public async Task<SynchronousPolicyRecord> PrepareReplacementAsync(
         PostgresStatus server, ClusterState state, CancellationToken cancellationToken)
     {
-        var own = Inherited(SynchronousList.None, node.Config, _self, _ => true, state.Synchronous)
-            ?? First(SynchronousList.None, node.Config, _self, _ => true, state.SuspendedNodes.ContainsKey, isVoter, null);
+        var own = Inherited(SynchronousList.None, node.OwnSite, _self, _ => true, state.Synchronous)
+            ?? First(SynchronousList.None, node.OwnSite, _self, _ => true, state.SuspendedNodes.ContainsKey, isVoter, null);
         await (_writing.IsCompleted ? SetAsync(own, cancellationToken) : throw StillWriting());
         return own.Of(_self.Name, server.Timeline).Before(state.Synchronous?.EndedAt(WalPosition.Of(server)));
     }

@@ -64,6 +64,20 @@ internal sealed class EtcdService(HostPlan plan)
             new($"{EtcdSettings.Folder}/{name}", DurableFile.ReadOrEmpty(file, plan.Account), OsAccount.Find("etcd"));
     }
 
+    /// <summary>A member that has moved to another host would otherwise be restarted for ever.</summary>
+    public async Task PlanRetirementAsync(CancellationToken cancellationToken)
+    {
+        if (Host is { RunsEtcd: false, EtcdMembers.Count: > 0 } && EtcdSettings.AreOf(Host.Config.Name, Present)
+            && (await plan.Systemd.ShowAsync(Unit, cancellationToken)).IsEnabled)
+        {
+            plan.Add("etcd", "stop and disable etcd, which is no longer a member", async token =>
+            {
+                await plan.Systemd.ChangeAsync(["disable", "--now", Unit], token);
+                await plan.Systemd.ChangeAsync(["mask", Unit], token);
+            });
+        }
+    }
+
     public async Task PlanAsync(CancellationToken cancellationToken)
     {
         if (plan.Order.Task == HostTask.RestartEtcd)

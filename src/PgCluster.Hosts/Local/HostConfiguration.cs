@@ -29,6 +29,7 @@ internal sealed class HostConfiguration(HostPlan plan)
         _template = Host.Pooler is { } pooler ? await new PoolerFiles(plan, pooler).PlanUpdateAsync(cancellationToken) : null;
         PlanDirectories();
         PlanConfigFile();
+        await new EtcdService(plan).PlanRetirementAsync(cancellationToken);
         await new HostServices(plan).PlanAsync(cancellationToken);
         await PlanServerReloadsAsync(cancellationToken);
         foreach (var unit in Host.Daemons)

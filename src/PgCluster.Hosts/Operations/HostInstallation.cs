@@ -24,6 +24,12 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
 
     private string Name => field ??= HostRoles.Find(Folder.Config, node.Name)?.Name ?? node.Name;
 
+    /// <summary>The operator's choice, or else the site of the host that this one replaces. Null for the default.</summary>
+    private string? Site => node.Site is { } named ? SiteConfig.Normalize(named)
+        : HostRoles.Find(Folder.Config, Replaces ?? Name)?.Site is { Length: > 0 } site && Folder.Config.SiteNames is not [SiteConfig.Main]
+            ? site
+            : null;
+
     private RunningServer Server => _model.Survey.Servers[0];
 
     private string DataDirectory =>
@@ -42,7 +48,7 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         _roles.Node is not { } added || Running.Any(n => n.Name == Name && n.Host == added.Host) ? null : node with
         {
             Name = Name, Host = added.Host, Port = added.Port, DataDirectory = added.DataDirectory, Agent = $"{added.Agent}",
-            Http = $"{added.Http}", Wait = false, Relocates = Running.Any(n => n.Name == Name),
+            Http = $"{added.Http}", Site = Site, Wait = false, Relocates = Running.Any(n => n.Name == Name),
         };
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
@@ -87,7 +93,8 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
             [.. Directories, .. Server.SeparateConfigFile is { } file ? [file] : (string[])[], ClusterBlueprint.PoolerTemplate];
         var isKnown = node.Host == node.Name && Replaces is null && HostRoles.Find(Folder.Config, Name) is not null;
         var target = (isKnown ? Folder.TargetOf(Name) : null) ?? SshTarget.Parse($"{Name}={node.Host}");
-        var script = HostFleet.SurveyOf(Folder.Config, paths) + HostScripts.SurveyNewHost(DataDirectory, Fleet.Needs?.Packages ?? []);
+        var script = HostFleet.SurveyOf(Folder.Config, Folder.Config.AtSite(Site ?? SiteConfig.Main).VirtualAddress, paths)
+            + HostScripts.SurveyNewHost(DataDirectory, Fleet.Needs?.Packages ?? []);
         _host = await Fleet.SurveyAsync(target, script, cancellationToken);
         return Pass(_host.Obstacle);
     }
@@ -124,14 +131,15 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
     {
         var document = known is null ? Folder.Document : Folder.Document.Readdress(Name, known.Address, address);
         document = _predecessor is { Name: var other } && other != Name ? document.Without(other) : document;
+        var site = Site is null ? "" : $"site = {TomlText.Quote(Site)}\n";
         return kind switch
         {
             HostKind.Node => document.Append(
-                (known is null ? new PlannedNode(Name, address, Server.Port, DataDirectory, Server.SeparateConfigFile).ToToml() : "")
+                (known is null ? new PlannedNode(Name, address, Server.Port, DataDirectory, Server.SeparateConfigFile).ToToml() + site : "")
                 + (known?.Pooler is null ? ClusterBlueprint.PoolerBeside(Name, address) : "")),
             _ when known is not null => document,
-            HostKind.Witness => document.Append(ClusterBlueprint.WitnessTable(new(Name, address))),
-            _ => document.Append(ClusterBlueprint.SeparatePooler(Name, address)),
+            HostKind.Witness => document.Append(ClusterBlueprint.WitnessTable(new(Name, address)) + site),
+            _ => document.Append(ClusterBlueprint.SeparatePooler(Name, address) + site),
         };
     }
 
@@ -140,9 +148,11 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         .. HostChecks.Run(_host.Survey, Fleet.NeedsOf(_roles, Server.Version)), .. _departures.SelectMany(Consequences),
         .. _predecessor?.Name == Name ? Consequences(Fleet.IsOurs(_host) ? _predecessor with { Host = _host } : _predecessor) : [],
         .. _roles.Node is null ? [] : HostChecks.Standby(_host.Survey, _model.Survey),
-        .. _roles.Node is null ? [] : AddressChecks.OnNode(Folder.Config.VirtualAddress, _host.Survey),
+        .. _roles.Node is null ? [] : AddressChecks.OnNode(_roles.VirtualAddress, _host.Survey),
         .. _roles.Node is null ? [] : HostChecks.Databases(_host.Survey, Fleet.Needs),
         .. _roles.Node is null ? [] : RepositoryChecks.Shared(Folder.Config.Backup, [_model.Survey, _host.Survey]),
+        _roles.Site == (Site ?? _roles.Site) ? null : new(
+            "NodeSite", CheckStatus.Failed, $"{Name} belongs to another site", "omit -Site, or choose a new name", Reason.InvalidArgument),
         _roles.Node is { } added
             && (added.DataDirectory != DataDirectory || (added.ConfigFile.Length > 0 && DataDirectory != Server.DataDirectory))
             ? new(

@@ -32,7 +32,7 @@ internal static class ConfigChanges
     [
         ("cluster.name", host.Config.Name), ("cluster.manager", host.Config.Manager), ("etcd.namespace", host.Config.Etcd.Namespace),
         ("etcd.primary_key", host.Config.Etcd.PrimaryKey), ("nodes.port", host.Node?.Port),
-        ("nodes.data_directory", host.Node?.DataDirectory),
+        ("nodes.data_directory", host.Node?.DataDirectory), ("nodes.site", host.Node?.Site),
         ("poolers.name", host.Pooler?.Name), ("poolers.port", host.Pooler?.Port), ("poolers.config_file", host.Pooler?.ConfigFile),
         ("poolers.template_file", host.Pooler?.TemplateFile), ("poolers.socket_directory", host.Pooler?.SocketDirectory),
     ];

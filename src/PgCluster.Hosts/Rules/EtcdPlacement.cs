@@ -4,6 +4,7 @@ namespace PgCluster.Hosts;
 internal static class EtcdPlacement
 {
     private const int MinMembers = 3;
+    private const int MostPerSite = 2;
 
     /// <summary>Empty unless every endpoint is on a node or witness of its own: otherwise PgCluster does not manage etcd.</summary>
     public static IReadOnlyDictionary<string, Uri> Current(ClusterConfig config)
@@ -21,7 +22,13 @@ internal static class EtcdPlacement
         ClusterConfig config, IEnumerable<string> departing, IEnumerable<string> unavailable)
     {
         var members = Current(config).ExceptBy(departing, member => member.Key).ToDictionary();
-        var spares = Candidates(config).ExceptBy([.. members.Keys, .. departing, .. unavailable], host => host.Name);
+        if (Current(config).Count > 0 && Spread(config, [.. departing, .. unavailable.Except(members.Keys)]) is { } spread)
+        {
+            return spread;
+        }
+
+        var spares = Candidates(config).ExceptBy([.. members.Keys, .. departing, .. unavailable], host => host.Name)
+            .OrderByDescending(host => members.Keys.Count(member => config.SiteOf(member) == host.Site));
         foreach (var host in Current(config).Count == 0 ? [] : spares.OrderBy(host => host.Kind != HostKind.Witness).ToList())
         {
             if (host.Kind == HostKind.Witness || members.Count < MinMembers || members.Count % 2 == 0)
@@ -44,6 +51,22 @@ internal static class EtcdPlacement
     public static string Origin(Uri url) => url.GetLeftPart(UriPartial.Authority);
 
     public static string PeerUrl(Uri client) => Origin(new UriBuilder(client) { Port = EtcdSettings.PeerPort }.Uri);
+
+    /// <summary>
+    /// Gives both sites the same number of members, so that the witness at a third place decides between them. Null without such a witness,
+    /// or without hosts at two sites.
+    /// </summary>
+    private static Dictionary<string, Uri>? Spread(ClusterConfig config, string[] excluded)
+    {
+        var current = Current(config);
+        var places = Candidates(config).ExceptBy(excluded, host => host.Name).OrderBy(host => !current.ContainsKey(host.Name))
+            .ToLookup(host => host.Site);
+        var perSite = Math.Min(MostPerSite, config.SiteNames.Select(site => places[site].Count()).DefaultIfEmpty().Min());
+        return !config.HasSites || perSite == 0 || !places.Contains("")
+            ? null
+            : places[""].Take(1).Concat(config.SiteNames.SelectMany(site => places[site].Take(perSite)))
+                .ToDictionary(host => host.Name, host => current.GetValueOrDefault(host.Name) ?? UrlOf(host.Address));
+    }
 
     private static IEnumerable<HostRoles> Candidates(ClusterConfig config) =>
         HostRoles.All(config).Where(host => host.Kind != HostKind.Pooler);

@@ -28,7 +28,12 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
 
     public bool RunsEtcd => EtcdMembers.ContainsKey(Name);
 
-    public bool MayHoldAddress => Config.VirtualAddress.IsEnabled && Node is not null && Pooler is not null;
+    /// <summary>Empty for a third place.</summary>
+    public string Site => Node?.Site ?? Witness?.Site ?? Pooler?.Site ?? "";
+
+    public VirtualAddressConfig VirtualAddress => Config.AtSite(Site).VirtualAddress;
+
+    public bool MayHoldAddress => VirtualAddress.IsEnabled && Node is not null && Pooler is not null;
 
     public IReadOnlyList<string> Daemons =>
     [

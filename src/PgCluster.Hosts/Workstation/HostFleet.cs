@@ -60,11 +60,11 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     }
 
     public Task<ManagedHost> SurveyAsync(SshTarget target, CancellationToken cancellationToken) =>
-        SurveyAsync(target, SurveyOf(folder.Config, []), cancellationToken);
+        SurveyAsync(target, SurveyOf(folder.Config, RolesOf(target.Name ?? "").VirtualAddress, []), cancellationToken);
 
     /// <param name="paths">Files and folders that may have content.</param>
-    public static string SurveyOf(ClusterConfig config, IEnumerable<string> paths) =>
-        HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths]) + HostScripts.SurveyAddress(config.VirtualAddress)
+    public static string SurveyOf(ClusterConfig config, VirtualAddressConfig address, IEnumerable<string> paths) =>
+        HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths]) + HostScripts.SurveyAddress(address)
         + (config.Backup is { IsDirectory: true } backup
             ? HostScripts.SurveyRepository(backup.Repository, backup.Stanza.Length > 0 ? backup.Stanza : config.Name)
             : "");
@@ -78,7 +78,8 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
         return hosts.Length == 0
             ? throw new PgClusterException(Reason.InvalidArgument, "no host is left to work on; exclude fewer hosts")
             : hosts.Select(ObstacleOf).OfType<PreflightCheck>().ToList() is [_, ..] obstacles ? obstacles
-            : AddressChecks.Run(folder.Config, [.. Nodes.Select(node => node.Survey)]);
+            : Nodes.GroupBy(node => RolesOf(node.Name).Site, node => node.Survey)
+                .SelectMany(site => AddressChecks.Run(folder.Config.AtSite(site.Key), [.. site]));
     }
 
     /// <summary>True if the host has this cluster's CA, and a certificate with its name.</summary>

@@ -111,7 +111,7 @@ internal static class HostScripts
         set -- {{Quote(address.Ip)}} {{Quote(address.Callback is [var program, ..] ? program : "")}}
         [ -z "$2" ] || [ -x "$(command -v "$2")" ] || echo "missing_callback=$2"
         ip -o address | awk '!/ dynamic / || $4 !~ /\/(32|128)$/ { print "network=" $4 }'
-        if pgcluster config show --config-file {{HostTexts.ConfigFile}} 2>/dev/null | grep -q "^ip = \"$1\""; then
+        if pgcluster config show --config-file {{HostTexts.ConfigFile}} 2>/dev/null | grep -Eq "^(ip|virtual_address) = \"$1\""; then
             echo virtual_address=configured
         elif ip route get "$1" 2>/dev/null | head -n 1 | grep -qv ' via '; then
             ip neighbour flush to "$1"

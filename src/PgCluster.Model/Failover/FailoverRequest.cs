@@ -6,6 +6,9 @@ public sealed record FailoverRequest
     /// <summary>The node to promote; null for the best candidate.</summary>
     public string? Target { get; init; }
 
+    /// <summary>The site of the new primary; null for the active site.</summary>
+    public string? Site { get; init; }
+
     /// <summary>True to allow a forced failover when the primary is down, and to continue despite checks that allow it.</summary>
     public bool Force { get; init; }
 

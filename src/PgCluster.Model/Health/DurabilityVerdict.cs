@@ -54,4 +54,7 @@ public enum DurabilityScope
 
     /// <summary>All nodes of any one failure domain. A node without a failure domain counts as its own.</summary>
     Zone,
+
+    /// <summary>All nodes of one site.</summary>
+    Site,
 }

@@ -3,6 +3,8 @@ namespace PgCluster;
 /// <summary>The options of a node that can change while it runs. Null leaves an option as it is.</summary>
 internal interface INodeAttributes
 {
+    string? Site { get; }
+
     string? FailureDomain { get; }
 
     int? Weight { get; }

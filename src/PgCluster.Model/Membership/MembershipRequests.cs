@@ -24,7 +24,10 @@ public sealed record AddNodeRequest
     /// <summary>The file that receives the server's output; empty for the default of nodes.log_file.</summary>
     public string LogFile { get; init; } = "";
 
-    /// <summary>Rack, zone or site.</summary>
+    /// <summary>The node's site; null in a cluster with one site.</summary>
+    public string? Site { get; init; }
+
+    /// <summary>Rack or zone.</summary>
     public string FailureDomain { get; init; } = "";
 
     /// <summary>The preference among equal candidates. A higher weight is preferred.</summary>
@@ -55,7 +58,10 @@ public sealed record SetNodeRequest : INodeAttributes
     /// <summary>The node's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Rack, zone or site; empty for none.</summary>
+    /// <summary>The node's site.</summary>
+    public string? Site { get; init; }
+
+    /// <summary>Rack or zone; empty for none.</summary>
     public string? FailureDomain { get; init; }
 
     /// <summary>The preference among equal candidates. A higher weight is preferred. It may be negative.</summary>

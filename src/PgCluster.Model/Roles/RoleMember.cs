@@ -12,7 +12,7 @@ public sealed record RoleMember
     /// <summary>True for the primary.</summary>
     public bool IsPrimary { get; init; }
 
-    /// <summary>Rack, zone or site; nodes of one domain may fail together. A node without one counts as its own domain.</summary>
+    /// <summary>Rack or zone; nodes of one domain may fail together. A node without one counts as its own domain.</summary>
     public string FailureDomain { get; init => field = value?.Trim() ?? ""; } = "";
 
     /// <summary>The preference among equal candidates. A higher weight is preferred.</summary>

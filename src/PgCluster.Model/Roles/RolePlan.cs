@@ -89,7 +89,7 @@ public sealed record RoleVerdict
     /// <summary>True when the node is healthy.</summary>
     public bool IsOnline { get; init; }
 
-    /// <summary>Rack, zone or site.</summary>
+    /// <summary>Rack or zone.</summary>
     public string FailureDomain { get; init; } = "";
 
     /// <summary>The preference among equal candidates.</summary>

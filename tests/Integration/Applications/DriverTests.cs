@@ -31,7 +31,7 @@ public sealed class DriverTests
 
         await Task.WhenAll(Enum.GetValues<ClientDriver>().Select(async driver =>
         {
-            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, [], Token);
+            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, false, [], null, Token);
             await using var writers = new DriverWriters(
                 driver, text, new Uri(lab.Info.ClientUri).UserInfo.Split(':')[1], firstStatement: "SELECT pg_sleep(60)");
             var committed = await writers.UntilAllWriteAsync(primary.Host, primary.Port, began, Poll.Budget * 3);
@@ -91,7 +91,7 @@ public sealed class DriverTests
 
         async Task<DriverWriters> StartAsync(ClientDriver driver)
         {
-            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, [], Token);
+            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, false, [], null, Token);
             Assert.Matches("verify-full|VerifyFull", text);
             return new DriverWriters(driver, text, password);
         }

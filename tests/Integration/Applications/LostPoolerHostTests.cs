@@ -67,13 +67,13 @@ public sealed class LostPoolerHostTests
         return primary;
 
         async Task<DriverWriters> StartAsync(ClientDriver driver, params string[] poolers) => new(
-            driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, readOnly: false, poolers, Token)).Text, null);
+            driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, false, poolers, null, Token)).Text, null);
     }
 
     /// <summary>One session is idle at the power cut. The other sends no keepalives, because its response is unacknowledged.</summary>
     private static async Task AssertLostPoolerReleasesLocksAsync(HostCluster cluster, string primary)
     {
-        var pooler = await cluster.Client.GetConnectionStringAsync(ClientDriver.Npgsql, null, "app", null, readOnly: false, ["app"], Token);
+        var pooler = await cluster.Client.GetConnectionStringAsync(ClientDriver.Npgsql, null, "app", null, false, ["app"], null, Token);
         await using var pooled = NpgsqlDataSource.Create(pooler.Text + ";Pooling=false;Command Timeout=10");
         await using var idle = await pooled.OpenConnectionAsync(Token);
         await using var busy = await pooled.OpenConnectionAsync(Token);

@@ -53,6 +53,9 @@ public class ClusterLab : IAsyncLifetime
 
     internal GrpcClusterPeers Peers { get; private set; } = null!;
 
+    /// <inheritdoc cref="PlaygroundOptions.Site"/>
+    protected virtual string? Site => null;
+
     internal ClusterConfig Config => Loaded.Config;
 
     /// <summary>The owner of the cluster's processes and files; null for the current user.</summary>
@@ -71,6 +74,7 @@ public class ClusterLab : IAsyncLifetime
             AgentExecutable = await FindAgentAsync(),
             Settings = new Dictionary<string, string>(Settings.Append(new("agent.handoff_directory", "")).DistinctBy(s => s.Key)),
             Synchronous = Synchronous,
+            Site = Site,
             Tls = Tls,
             Backup = Backup,
             ReadyTimeout = TimeSpan.FromMinutes(4)

@@ -8,6 +8,7 @@ public sealed class SeedTests
     internal const int SeedsPerScenario = 8;
 
     private const int QuickSeeds = 16;
+    private const int FirstSeedWithSites = 1_000_000;
 
     [Fact]
     public Task Fixed_seeds_pass() => RunSeedsAsync(1, QuickSeeds);
@@ -15,6 +16,14 @@ public sealed class SeedTests
     [Fact]
     [Trait("Run", "all")]
     public Task More_fixed_seeds_pass() => RunSeedsAsync(QuickSeeds + 1, AllSeeds - QuickSeeds);
+
+    [Fact]
+    [Trait("Run", "all")]
+    public Task Fixed_seeds_with_sites_pass() => RunSeedsAsync(FirstSeedWithSites, 100);
+
+    [Fact]
+    [Trait("Run", "soak")]
+    public Task New_seeds_with_sites_pass() => RunSeedsAsync(FirstSeedWithSites + Random.Shared.Next(990_000), 10000);
 
     [Fact]
     public Task A_primary_that_a_planned_failover_has_stopped_returns_after_a_restore_of_etcd() => RunSeedsAsync(297488, 1);
@@ -50,7 +59,7 @@ public sealed class SeedTests
 
     [Fact]
     [Trait("Run", "soak")]
-    public Task New_seeds_pass() => RunSeedsAsync(Random.Shared.NextInt64(1L << 20, 1L << 50), 20000);
+    public Task New_seeds_pass() => RunSeedsAsync(Random.Shared.NextInt64(1L << 21, 1L << 50), 20000);
 
     private static async Task RunSeedsAsync(long first, int count)
     {

@@ -40,6 +40,8 @@ internal static class OperationSteps
         new("major upgrade", UpgradeAsync) { MovesPrimary = true, ExcludesBackup = true },
     ];
 
+    public static Step SiteMove { get; } = new("move to the other site", MoveAsync) { MovesPrimary = true };
+
     private static CancellationToken Token => ClusterLab.Token;
 
     public static async Task ReloadAsync(
@@ -58,6 +60,13 @@ internal static class OperationSteps
         var stop = new NodeSuspensionRequest { Node = s.Node, Drain = true, DrainTimeout = TimeSpan.Zero, ShutDown = true, Force = true };
         await RunAsync(s.Lab.Cluster.PrepareAsync(stop, Token));
         await RunAsync(s.Lab.Cluster.PrepareAsync(new StartRequest([s.Node], BackupLab.Patience, "", Actor), Token));
+    }
+
+    private static async Task MoveAsync(Scene s)
+    {
+        var site = (await s.Lab.Cluster.GetClusterAsync(Token)).RemoteSite;
+        await RunAsync(s.Lab.Cluster.PrepareAsync(new FailoverRequest { Site = site }, Token));
+        Assert.Equal(site, (await s.Lab.Cluster.GetClusterAsync(Token)).ActiveSite);
     }
 
     private static FailoverRequest FailoverOf(Scene s) => new() { Target = s.Standby };

@@ -8,7 +8,8 @@ using PgCluster.Tests.Integration.Settings;
 namespace PgCluster.Tests.Integration.Together;
 
 /// <summary>Four nodes with the shipped settings, TLS, backups, managed settings, a cascade and linked directories.</summary>
-internal sealed class TogetherLab() : VersionLab(15, 18, nodes: 4)
+/// <param name="hasSites">True for three nodes at each of two sites. The remote site is then the cascade.</param>
+internal sealed class TogetherLab(bool hasSites) : VersionLab(15, 18, nodes: hasSites ? 6 : 4)
 {
     private const string Middle = "pg03";
     private const string Leaf = "pg04";
@@ -17,6 +18,8 @@ internal sealed class TogetherLab() : VersionLab(15, 18, nodes: 4)
 
     /// <summary>The managed value that every node must have.</summary>
     public string WorkMem { get; set; } = "5MB";
+
+    protected override string? Site => hasSites ? "b" : null;
 
     public override async ValueTask InitializeAsync()
     {
@@ -61,7 +64,7 @@ internal sealed class TogetherLab() : VersionLab(15, 18, nodes: 4)
 
     private async Task SetCascadeAsync(bool hasCascade)
     {
-        if (_hasCascade != hasCascade)
+        if (_hasCascade != hasCascade && !hasSites)
         {
             await UntilHealthyAsync();
             await this.SetAsync(new() { Name = Leaf, ReplicateFrom = hasCascade ? [Middle] : [] });
@@ -76,6 +79,7 @@ internal sealed class TogetherLab() : VersionLab(15, 18, nodes: 4)
         await Task.Delay(TimeSpan.FromMilliseconds(300), Token);
         var primary = (await Store.GetLeaderAsync(Token))?.Node;
         var nodes = await Cluster.GetNodesAsync(Token);
+        var relay = nodes.Where(node => node.IsRemote).MaxBy(node => node.Weight);
         return !nodes.All(IsInPlace) ? string.Join("; ", nodes.Select(n => $"{n.Name} {n.Role} {n.State} {n.Upstream} {n.Evidence}"))
             : await this.RecordedAsync() is not { Count: > 0, Previous: null, Standbys.Count: > 1 } ? "the synchronous list is changing"
             : await FailedAsync("") is { Length: > 0 } failed ? failed
@@ -83,6 +87,6 @@ internal sealed class TogetherLab() : VersionLab(15, 18, nodes: 4)
 
         bool IsInPlace(ClusterNode node) => node.State == NodeState.Running && node.Timeline == nodes[0].Timeline
             && (node.Name == primary ? node.Role == NodeRole.Primary
-                : node.Upstream == (node.Name == Leaf && _hasCascade ? Middle : primary));
+                : node.Upstream == (node.Name == Leaf && _hasCascade ? Middle : node.IsRemote && node != relay ? relay!.Name : primary));
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -21,14 +22,20 @@ public sealed class TogetherTests(ITestOutputHelper output)
     public Task The_cluster_survives_three_hundred_steps_with_a_new_seed() =>
         RunAsync(Variable("SEED") ?? Random.Shared.Next(), Variable("STEPS") ?? 300);
 
+    [Fact]
+    [Trait("Run", "soak")]
+    public Task Two_sites_survive_every_step_and_ten_moves() =>
+        RunAsync(Variable("SEED") ?? Random.Shared.Next(), Variable("STEPS") ?? (Steps.Length + 10), siteMoves: 10);
+
     private static int? Variable(string name) =>
         Environment.GetEnvironmentVariable("PGCLUSTER_TEST_" + name) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
 
-    private async Task RunAsync(int seed, int count)
+    private async Task RunAsync(int seed, int count, int siteMoves = 0)
     {
-        await using var lab = new TogetherLab();
+        await using var lab = new TogetherLab(hasSites: siteMoves > 0);
         await lab.InitializeAsync();
-        var (random, ledger, watch, order) = (new Random(seed), new CommitLedger(lab), new SingleWriterWatch(lab), Steps.ToArray());
+        var (random, ledger, watch) = (new Random(seed), new CommitLedger(lab), new SingleWriterWatch(lab));
+        Step[] order = [.. Steps, .. Enumerable.Repeat(OperationSteps.SiteMove, siteMoves)];
         var primary = await lab.UntilHealthyAsync();
         await ledger.CreateAsync();
         for (var number = 1; number <= count; number++)
@@ -40,7 +47,8 @@ public sealed class TogetherTests(ITestOutputHelper output)
 
             var step = order[(number - 1) % order.Length];
             var duringBackup = random.Next(5) == 0 && !step.ExcludesBackup;
-            var scene = new Scene(lab, ledger, primary, Choose([.. lab.Names.Except([primary])]), Choose(lab.Names), number);
+            var standby = Choose([.. lab.Names.Where(name => name != primary && !lab.Config.AreApart(name, primary))]);
+            var scene = new Scene(lab, ledger, primary, standby, Choose(lab.Names), number);
             var title = $"seed {seed}, step {number}: {step.Name}{(duringBackup ? ", during a backup" : "")} "
                 + $"(primary {primary}, standby {scene.Standby}, node {scene.Node})";
             output.WriteLine($"{TimeProvider.System.GetUtcNow():HH:mm:ss} {title}");

@@ -42,7 +42,7 @@ internal sealed class Agent
             Config.Node(node.Name), new ClusterMembership(Config, Members.From([])), server, server, store, peers, consensus, node.Guard,
             time, new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name);
         Operations = new(scope);
-        Address = Config.VirtualAddress.IsEnabled
+        Address = Config.AtSite(node.Site).VirtualAddress.IsEnabled
             ? VirtualAddressFeature.Attach(Supervisor, new AddressPort(Process, node, cluster.Address), node.Pooler?.ConsoleFor(Process))
             : null;
         Keeper = node.Pooler is { } site ? new(Process, Config, site.Settings, site.ConsoleFor(Process)) : null;

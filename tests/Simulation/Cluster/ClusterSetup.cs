@@ -11,6 +11,9 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     /// <summary>About two seconds of the simulated writes.</summary>
     public const long SmallDataLoss = 2048;
 
+    /// <summary>This many seeds, from this one on, have two sites.</summary>
+    public const long SeedsWithSites = 1_000_000;
+
     /// <summary>The configuration files that differ from <see cref="Config"/>, by node.</summary>
     public ImmutableDictionary<string, ClusterConfig> Overrides { get; init; } = [];
 
@@ -22,7 +25,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
 
     /// <summary>True when an automatic failover leaves a primary and as many standbys as its commits wait for.</summary>
     public bool CanSpareNode => Config.Failover.Mode == FailoverMode.Automatic
-        && Config.Nodes.Count(n => Config.Synchronous.Mode == SynchronousMode.Manual ? !n.Cascades : n.MayBeSynchronous) - 2
+        && Config.Nodes.GroupBy(n => n.Site)
+            .Min(site => site.Count(n => Config.Synchronous.Mode == SynchronousMode.Manual ? !n.Cascades : n.MayBeSynchronous)) - 2
         >= Config.Synchronous.Standbys;
 
     /// <summary>Poolers are on the first two nodes.</summary>
@@ -37,10 +41,19 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     public static ClusterSetup Shipped(int nodes = 3) =>
         new(NewClusterDefaults.ApplyTo(Of(nodes, new()).Config, _ => false), "", false, 0) { IsNewCluster = true };
 
+    /// <summary>A new cluster whose last nodes form the site b. The last node has a pooler too.</summary>
+    public static ClusterSetup WithSites(int main = 3, int remote = 3)
+    {
+        var setup = Shipped(main + remote);
+        ConfigList<NodeConfig> nodes = [.. setup.Config.Nodes.Select((node, i) => i < main ? node : node with { Site = "b" })];
+        return setup with { Config = setup.Config with { Nodes = nodes, Poolers = [.. setup.Config.Poolers, PoolerOn(nodes[^1])] } };
+    }
+
     /// <summary>Even seeds have the settings of a new cluster. Every third seed has a virtual address.</summary>
     public static ClusterSetup Choose(long seed, Dice dice)
     {
-        var setup = seed % 2 == 0 ? Shipped(dice.Pick(2, 3, 3, 3, 3, 3, 3, 3, 4, 5)) : ChooseSettings(dice);
+        var setup = seed / SeedsWithSites == 1 ? ChooseSites(dice)
+            : seed % 2 == 0 ? Shipped(dice.Pick(2, 3, 3, 3, 3, 3, 3, 3, 4, 5)) : ChooseSettings(dice);
         setup = (dice.Chance(0.4) ? setup.WithBackups() : setup) with { Drift = dice.Chance(0.5) ? 0.02 : 0 };
         setup = seed % 3 == 0 ? setup.WithVirtualAddress() : setup;
         return seed % 2 != 0 && dice.Chance(0.2) ? setup.With(dice.Pick(setup.Config.Nodes).Name, config => Edit(config, dice)) : setup;
@@ -56,6 +69,13 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         (4, SynchronousMode.Protection) => config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Availability } },
         _ => config with { Leader = config.Leader with { Ttl = Seconds(dice.Pick(6, 20, 30)) } },
     };
+
+    private static ClusterSetup ChooseSites(Dice dice)
+    {
+        var setup = WithSites(dice.Pick(2, 3, 3, 3), dice.Pick(1, 2, 3, 3));
+        var mode = setup.CanSpareNode ? dice.Pick(SynchronousMode.Protection, SynchronousMode.Performance) : SynchronousMode.Performance;
+        return dice.Chance(0.7) ? setup : setup with { Config = setup.Config with { Synchronous = new() { Mode = mode } } };
+    }
 
     private static ClusterSetup ChooseSettings(Dice dice)
     {
@@ -135,6 +155,7 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         $"failover.max_data_loss {Config.Failover.DataLossLimit}",
         $"failover.primary_crash {Config.Failover.PrimaryCrash}",
         .. Overrides.Select(o => $"{o.Key} has ({DescribePolicy(o.Value)})").Order(StringComparer.Ordinal),
+        .. Config.Nodes.Where(n => n.Site != SiteConfig.Main).Select(n => $"{n.Name} at {n.Site}"),
         .. Config.Nodes.Where(n => n.NoFailover).Select(n => $"{n.Name} no_failover"),
         .. Config.Nodes.Where(n => n.Cascades).Select(n => $"{n.Name} replicate_from {string.Join(' ', n.ReplicateFrom)}"),
         $"poolers on {string.Join(" and ", Config.Poolers.Select(p => p.Name))}",

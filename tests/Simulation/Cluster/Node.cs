@@ -13,6 +13,8 @@ internal sealed class Node(SimulatedCluster cluster, Server server, PoolerSite? 
 
     public Host Host => server.Host;
 
+    public string Site => Config.Node(Name).Site;
+
     public Server Server => server;
 
     public PoolerSite? Pooler => pooler;

@@ -19,6 +19,9 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     /// <summary>The forced failovers that were planned, by id.</summary>
     public Dictionary<string, FailoverRequest> Forced { get; } = [];
 
+    /// <summary>The site of each requested failover that has not moved the primary yet.</summary>
+    public List<string?> NamedSites { get; } = [];
+
     public Task<bool?> SuspendAsync() => RunAsync(async (scope, _) =>
         await Suspension.BeginAsync(scope.Store, scope.Config, "dba", "work", Seconds(600), false, scope.Time, default) is not null);
 
@@ -29,8 +32,11 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     public bool RunsLocally { get; set; }
 
     /// <inheritdoc cref="RunPlannedAsync"/>
-    public Task<OperationOutcome?> FailOverAsync(FailoverRequest request) =>
-        RunPlannedAsync(scope => FailoverOperation.For(scope, request), order => order with { Failover = request });
+    public Task<OperationOutcome?> FailOverAsync(FailoverRequest request)
+    {
+        NamedSites.Add(request.Site);
+        return RunPlannedAsync(scope => FailoverOperation.For(scope, request), order => order with { Failover = request });
+    }
 
     /// <inheritdoc cref="RunPlannedAsync"/>
     public Task<OperationOutcome?> RestartAsync() =>

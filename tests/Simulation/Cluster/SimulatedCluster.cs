@@ -27,11 +27,14 @@ internal sealed class SimulatedCluster
                 RetryInterval = setup.IsNewCluster ? Ms(200) : retry,
                 ReplicationTimeout = setup.IsNewCluster ? Seconds(60) : timeout,
             };
+            server.Host.Site = node.Site;
             server.Disk.Files = DataFiles.Of(wal, new(setup.ListOf(node), node == Config.Nodes[0] ? null : Config.Nodes[0].Host));
             var pooler = Config.Poolers.FirstOrDefault(p => p.Node == node.Name);
             _nodes[node.Name] = new(this, server, pooler is null ? null : new(server, Config, pooler, Etcd));
         }
 
+        // A quorum of two sites and a witness always includes another place.
+        Etcd.Host.Site = Config.HasSites ? "witness" : null;
         Nodes = [.. _nodes.Values];
         Poolers = [.. Nodes.Select(n => n.Pooler).OfType<PoolerSite>()];
         Repository = new(wal);
@@ -73,6 +76,11 @@ internal sealed class SimulatedCluster
 
     public LastLeader? LastLeader => LastLeader.FromJson(Etcd.Get(StoreKeys.LastLeader)?.Value);
 
+    /// <summary>The nodes at the last leader's site.</summary>
+    public List<Node> Active => [.. Nodes.Where(node => !Config.AreApart(node.Name, LastLeader?.Node))];
+
+    public List<Node> Remote => [.. Nodes.Except(Active)];
+
     public Node this[string name] => _nodes[name];
 
     public void Boot()
@@ -113,7 +121,7 @@ internal sealed class SimulatedCluster
 
     /// <summary>A cascading standby has to use its first choice, unless the primary lists it as a synchronous standby.</summary>
     private string UpstreamOf(Node standby) =>
-        Config.Node(standby.Name).ReplicateFrom is [var first, ..]
+        Config.UpstreamsOf(Config.Node(standby.Name), Primary!.Name) is [var first, ..]
         && !SynchronousList.Parse(Primary!.Server.Postmaster!.Configuration.SynchronousStandbyNames).Admits(standby.Name)
             ? first
             : Primary!.Name;

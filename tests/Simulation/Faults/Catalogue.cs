@@ -1,3 +1,5 @@
+using PgCluster.Tests.Simulation.Sites;
+
 namespace PgCluster.Tests.Simulation.Faults;
 
 /// <summary>The faults that random seeds draw from.</summary>
@@ -7,6 +9,13 @@ internal static class Catalogue
     [
         .. HostFaults.All, .. NetworkFaults.All, .. ServerFaults.All, .. StorageFaults.All, .. OperatorActions.All, .. Maintenance.All,
         .. FaultSequences.All, .. ReplicationSequences.All, .. LeaseSequences.All, .. MajorUpgrades.All, .. ManualInterventions.All,
+    ];
+
+    /// <summary>The scripted sequences are left out, because they take every standby for a candidate.</summary>
+    public static IReadOnlyList<Fault> WithSites { get; } =
+    [
+        .. HostFaults.All, .. NetworkFaults.All, .. ServerFaults.All, .. StorageFaults.All, .. OperatorActions.All, .. Maintenance.All,
+        .. MajorUpgrades.All, .. SiteFaults.All,
     ];
 
     public static Fault Named(string name) => All.First(fault => fault.Name == name);

@@ -55,7 +55,7 @@ internal static class Maintenance
     private static async Task RestoreAsync(Scene scene)
     {
         var latest = scene.Cluster.Ledger.Latest!;
-        var node = scene.Dice.Chance(0.5) ? scene.Cluster.Config.Nodes.Last(n => !n.NoFailover).Name : null;
+        var node = scene.Dice.Chance(0.5) ? scene.Cluster.Active.Last(n => !n.Config.Node(n.Name).NoFailover).Name : null;
         scene.Cluster.Repository.Archive(latest);
         scene.ExpectSuccess("a restore", await scene.Cluster.Operator.RestoreAsync(latest.Previous!.Start, node));
         if (scene.IsAlone && scene.Cluster.Nodes.Any(n => n.Server.Files.Wal.Contains(latest)))

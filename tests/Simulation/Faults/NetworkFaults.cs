@@ -45,7 +45,7 @@ internal static class NetworkFaults
         return CutAsync(scene, [.. links.Where(_ => scene.Dice.Chance(0.35))]);
     }
 
-    private static Task CutAsync(Scene scene, List<(Host One, Host Other)> links)
+    public static Task CutAsync(Scene scene, List<(Host One, Host Other)> links)
     {
         scene.World.Trace?.Write("network", $"cut: {string.Join(", ", links.Select(l => $"{l.One.Name}-{l.Other.Name}"))}");
         return scene.DuringAsync(

@@ -21,11 +21,12 @@ internal static class OperatorActions
     private static async Task FailOverAsync(Scene scene)
     {
         var (cluster, errors) = (scene.Cluster, scene.Cluster.Poolers.Sum(p => p.Errors));
-        var isCandidate = scene.Victim != cluster.Primary && (!scene.IsAlone || cluster.Config.Node(scene.Victim.Name).MayBeSynchronous);
+        var isCandidate = scene.Victim != cluster.Primary
+            && (!scene.IsAlone || (cluster.Config.Node(scene.Victim.Name).MayBeSynchronous && cluster.Active.Contains(scene.Victim)));
         var outcome = await cluster.Operator.FailOverAsync(new() { Target = isCandidate ? scene.Victim.Name : null });
 
         // The checks refuse a target whose commits would wait for no standby.
-        if (outcome is not null || !cluster.Setup.ListOnPrimaryOnly)
+        if (outcome is not null || (!cluster.Setup.ListOnPrimaryOnly && cluster.Active.Count > 1))
         {
             scene.ExpectSuccess("a planned failover", outcome);
         }

@@ -1,5 +1,6 @@
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
+using PgCluster.Tests.Simulation.Sites;
 using PgCluster.Tests.Simulation.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation.Faults;
@@ -55,6 +56,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         .. SilenceScenarios.All,
         .. SafetyScenarios.All,
         .. AddressScenarios.All,
+        .. SiteScenarios.All,
         .. AdmissionScenarios.All,
         .. MajorUpgrades.Scenarios,
         .. ManualInterventions.Scenarios,

@@ -86,7 +86,11 @@ internal sealed class Liveness(SimulatedCluster cluster)
                 && !cluster.Nodes.Any(n => n.Server.Disk.Files is { Signal: Signal.Standby, IsHalfRewound: false }
                     && !cluster.Config.Node(n.Name).NoFailover);
             var mayLoseData = cluster.HasLostState || cluster.Setup is { IsSynchronous: false } or { ListOnPrimaryOnly: true };
-            await cluster.Operator.FailOverAsync(new() { Force = true, AllowDataLoss = mayLoseData });
+            var request = new FailoverRequest { Force = true, AllowDataLoss = mayLoseData };
+            if (await cluster.Operator.FailOverAsync(request) is null && cluster.Remote is [var remote, ..])
+            {
+                await cluster.Operator.FailOverAsync(request with { Site = remote.Site });
+            }
         }
     }
 

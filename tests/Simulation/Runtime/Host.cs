@@ -20,6 +20,9 @@ internal sealed class Host(World world, string name, double rate, TimeSpan offse
 
     public bool IsFrozen => _freezes > 0;
 
+    /// <summary>Null for a host that is near all others.</summary>
+    public string? Site { get; set; }
+
     /// <summary>How often the host has been switched off.</summary>
     public int Boots { get; private set; }
 

@@ -20,7 +20,7 @@ public sealed partial class EngineModuleTests
         ["Delegation"] = ["Maintenance", "Settings"],
         ["Maintenance"] = ["Archive", "VirtualAddress"],
         ["MajorUpgrade"] = ["Backups", "Delegation", "Maintenance", "Settings"],
-        ["Membership"] = ["Maintenance", "Settings", "VirtualAddress"],
+        ["Membership"] = ["Maintenance", "Settings", "Sites", "VirtualAddress"],
         ["Notifications"] = ["Backups", "Events"],
         ["Settings"] = ["Maintenance"],
     };

@@ -118,7 +118,7 @@ public sealed class ConfigRendererTests
         var rendered = ConfigTexts.Load(text);
 
         Assert.DoesNotContain("notifications", text, StringComparison.Ordinal);
-        var options = ConfigSchema.Options.Where(option => option.Section is not ("notifications" or "witnesses")).ToList();
+        var options = ConfigSchema.Options.Where(option => option.Section is not ("notifications" or "witnesses" or "sites")).ToList();
         var later = options.Where(
             option => rendered.Origins[option.IsInArray ? $"{option.Section}[1].{option.Name}" : option.Path].Source != ConfigSource.File)
             .ToList();

@@ -133,6 +133,11 @@ public sealed class EveryOptionIsReadTests
         ["nodes.no_load_balance"] = ("true", ""),
         ["nodes.tags"] = ("[\"dc=east\"]", ""),
         ["tls.limit_proxies"] = ("true", ""),
+        ["nodes.site"] = ("\"b\"", ""),
+        ["poolers.site"] = ("\"b\"", ""),
+        ["witnesses.site"] = ("\"b\"", ""),
+        ["sites.name"] = ("\"c\"", NodeWithPooler),
+        ["sites.virtual_address"] = ("\"10.1.0.20\"", NodeWithPooler),
         ["witnesses.name"] = ("\"third\"", ""),
         ["witnesses.host"] = ("\"10.0.0.9\"", ""),
         ["notifications.name"] = ("\"chat\"", ""),
@@ -190,6 +195,7 @@ public sealed class EveryOptionIsReadTests
     static readonly Dictionary<string, (string Key, string Value)[]> RequiredKeys = new()
     {
         ["nodes"] = [("name", "\"n\""), ("host", "\"h\""), ("agent", "\"h:1\""), ("http", "\"h:2\"")],
+        ["sites"] = [("name", "\"b\""), ("virtual_address", "\"10.1.0.10\"")],
         ["witnesses"] = [("name", "\"w\""), ("host", "\"10.0.0.8\"")],
         ["notifications"] = [("name", "\"n\""), ("url_file", "\"/url\"")],
         ["poolers"] = [("name", "\"p\""), ("host", "\"h\""), ("keeper", "\"h:3\"")],
@@ -261,7 +267,7 @@ public sealed class EveryOptionIsReadTests
     {
         var config = ConfigTexts.Load(ConfigTexts.ThreeNodes).Config with
         {
-            Notifications = [new() { Name = "n" }], Witnesses = [new("w", "10.0.0.8")],
+            Notifications = [new() { Name = "n" }], Witnesses = [new("w", "10.0.0.8")], Sites = [new("b", "")],
         };
         var properties = Leaves(config).Keys.Where(name => !name.Contains("[1]", StringComparison.Ordinal)).Order();
 
@@ -344,7 +350,7 @@ public sealed class EveryOptionIsReadTests
         return section switch
         {
             "cluster" => property,
-            "nodes" or "poolers" or "witnesses" or "notifications" => $"{Capitalised(section)}[0].{property}",
+            "nodes" or "poolers" or "witnesses" or "sites" or "notifications" => $"{Capitalised(section)}[0].{property}",
             _ => $"{string.Concat(section.Split('_').Select(Capitalised))}.{property}",
         };
     }
@@ -362,6 +368,7 @@ public sealed class EveryOptionIsReadTests
             {
                 ConfigList<NodeConfig> nodes => nodes.SelectMany((node, i) => Leaves(node, $"{prefix}Nodes[{i}].")),
                 ConfigList<PoolerConfig> poolers => poolers.SelectMany((pooler, i) => Leaves(pooler, $"{prefix}Poolers[{i}].")),
+                ConfigList<SiteConfig> sites => sites.SelectMany((site, i) => Leaves(site, $"{prefix}Sites[{i}].")),
                 ConfigList<WitnessConfig> witnesses => witnesses.SelectMany((witness, i) => Leaves(witness, $"{prefix}Witnesses[{i}].")),
                 ConfigList<NotificationConfig> receivers =>
                     receivers.SelectMany((receiver, i) => Leaves(receiver, $"{prefix}Notifications[{i}].")),

@@ -26,6 +26,9 @@ public sealed class LeaseAdmissionTests
     [InlineData("hung unproven_stop data_loss", "")]
     [InlineData("suspended", "Resumption Transfer Force")]
     [InlineData("out-of-service", "Resumption Transfer Force")]
+    [InlineData("remote-site same-timeline old-client", "")]
+    [InlineData("remote-site same-timeline site-named", "Transfer Force")]
+    [InlineData("remote-site", "Resumption")]
     [InlineData("abandoned", "Resumption Election")]
     [InlineData("other-operation", "Resumption Election")]
     [InlineData("other-target", "Resumption Election")]
@@ -99,6 +102,7 @@ public sealed class LeaseAdmissionTests
         ExpiredHeartbeat = facts.Contains("silent") ? Heartbeat : null,
         IsPromised = facts.Contains("promised"),
         RecordsAreOutdated = false,
+        RemoteSite = Text(facts, "remote-site"),
         ReplacedPrimary = Text(facts, "replaced-primary"),
     };
 
@@ -139,6 +143,7 @@ public sealed class LeaseAdmissionTests
             Text(facts, "other-operation") ?? "op", Has("abandoned") ? DecisionState.Abandoned : DecisionState.Running, "pg01",
             Text(facts, "other-target") ?? "pg02")
         {
+            Site = Has("site-named") ? "remote-site" : null,
             Waivers = Has("old-client") ? null : [.. facts.Intersect([Waiver.DataLoss, Waiver.UnprovenStop])],
         };
         var upgrade = new UpgradeRecord("u", UpgradePhases.Begun, 15, 18, "7", "pg01", "t") { Hold = Has("upgrade-hold") ? 5 : null };

@@ -21,6 +21,16 @@ public sealed class ReaderRuleTests
             expected,
             ReaderRule.Choose([.. nodes.Split(' ').Select(Node)], Pooler, current, 100)?.Name);
 
+    /// <param name="sites">The sites of a, b and c.</param>
+    [Theory]
+    [InlineData("primary standby lagging", "xxy", "c")]
+    [InlineData("primary standby lost", "xxy", "b")]
+    [InlineData("primary standby lost", "xyx", null)]
+    public void Reads_stay_at_the_site_of_the_pooler(string nodes, string sites, string? expected) => Assert.Equal(
+        expected,
+        ReaderRule.Choose([.. nodes.Split(' ').Select((state, i) => Node(state, i) with { Site = $"{sites[i]}" })], Pooler, "b", 100)
+            ?.Name);
+
     private static ClusterNode Node(string state, int index) => new()
     {
         Cluster = "c", Name = "abc"[index].ToString(), Host = "h", Port = index,

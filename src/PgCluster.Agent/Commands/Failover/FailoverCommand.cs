@@ -8,6 +8,7 @@ internal static class FailoverCommand
     public static Command Create()
     {
         var target = new Option<string?>("--target") { Description = "The node to promote. Default: the best candidate." };
+        var site = new Option<string?>("--site") { Description = "The site to move the primary to. Default: the active site." };
         var force = new Option<bool>("--force")
         {
             Description = "Continue even if the primary is down, or if a node that is not involved does not respond."
@@ -26,7 +27,7 @@ internal static class FailoverCommand
         };
         var command = new Command("failover", "Runs a planned failover: promotes a standby and demotes the current primary.")
         {
-            target, force, allowLoss, policy, ScheduleCommand.At,
+            target, site, force, allowLoss, policy, ScheduleCommand.At,
             OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes, measure, uri
         };
         command.SetAction(async (parsed, cancellationToken) =>
@@ -35,6 +36,7 @@ internal static class FailoverCommand
             var request = new FailoverRequest
             {
                 Target = parsed.GetValue(target),
+                Site = parsed.GetValue(site),
                 Force = parsed.GetValue(force),
                 AllowDataLoss = parsed.GetValue(allowLoss),
                 BlockerPolicy = parsed.GetValue(policy),
@@ -53,6 +55,7 @@ internal static class FailoverCommand
             var operation = await cluster.PrepareAsync(request, cancellationToken);
             return await new OperationCommand(parsed, operation)
             {
+                MayBeEmpty = true,
                 Question = $"{FailoverText.Change(operation.Plan)}. Continue?",
                 Writers = parsed.GetValue(measure) is > 0 and var writers
                     ? () => new() { Uri = parsed.GetValue(uri) ?? cluster.ClientUri, Writers = writers }

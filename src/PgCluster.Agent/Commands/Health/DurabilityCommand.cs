@@ -9,7 +9,7 @@ internal static class DurabilityCommand
     {
         var survive = new Option<DurabilityScope>("--survive")
         {
-            Description = "The failure to test: the loss of any one node, or of all nodes in any one failure domain (Zone).",
+            Description = "The failure to test: the loss of any one node, or of all nodes in any one failure domain (Zone) or site.",
             DefaultValueFactory = _ => DurabilityScope.Node
         };
         var command = new Command(

@@ -28,8 +28,9 @@ internal static class NodeCommand
         };
         var log =
             new Option<string>("--log-file") { Description = "The file that receives PostgreSQL's output.", DefaultValueFactory = _ => "" };
+        var site = new Option<string?>("--site") { Description = "The node's site. A new name creates the second site." };
         var domain =
-            new Option<string>("--failure-domain") { Description = "The node's rack, zone or site.", DefaultValueFactory = _ => "" };
+            new Option<string>("--failure-domain") { Description = "The node's rack or zone.", DefaultValueFactory = _ => "" };
         var weight =
             new Option<int>("--weight") { Description = "The node's priority among otherwise equal candidates. A higher weight wins." };
         var noFailover = new Option<bool>("--no-failover") { Description = "Never promote this node." };
@@ -37,7 +38,7 @@ internal static class NodeCommand
         var timeout = DurationOption.Create("--timeout", "How long to wait until the node is streaming. Default: 1h.");
         var command = new Command("add", "Adds a standby to the cluster. The node's agent takes the base backup.")
         {
-            name, host, port, data, agent, http, log, domain, weight, noFailover, noWait, timeout, OperationCommand.Why,
+            name, host, port, data, agent, http, log, site, domain, weight, noFailover, noWait, timeout, OperationCommand.Why,
             OperationCommand.DryRun,
             OperationCommand.Yes,
         };
@@ -54,6 +55,7 @@ internal static class NodeCommand
                 Agent = parsed.GetValue(agent) ?? new HostPort(at, NodeConfig.UsualAgentPort).ToString(),
                 Http = parsed.GetValue(http) ?? new HostPort(at, NodeConfig.UsualHttpPort).ToString(),
                 LogFile = parsed.GetRequiredValue(log),
+                Site = parsed.GetValue(site),
                 FailureDomain = parsed.GetRequiredValue(domain),
                 Weight = parsed.GetValue(weight),
                 NoFailover = parsed.GetValue(noFailover),

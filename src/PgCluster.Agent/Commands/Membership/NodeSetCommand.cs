@@ -8,7 +8,8 @@ internal static class NodeSetCommand
     public static Command Create()
     {
         var name = new Argument<string>("node") { Description = "The node's name." };
-        var domain = new Option<string?>("--failure-domain") { Description = "The node's rack, zone or site. An empty string clears it." };
+        var site = new Option<string?>("--site") { Description = "The standby's site." };
+        var domain = new Option<string?>("--failure-domain") { Description = "The node's rack or zone. An empty string clears it." };
         var weight =
             new Option<int?>("--weight") { Description = "The node's priority among otherwise equal candidates. A higher weight wins." };
         var noFailover =
@@ -24,7 +25,7 @@ internal static class NodeSetCommand
         var tags = new Option<string?>("--tags") { Description = "The node's labels as name=value, separated by commas." };
         var command = new Command("set", "Changes a node's options for failovers, replication and reads in etcd.")
         {
-            name, domain, weight, noFailover, noSync, priority, upstreams, cloneFrom, noReads, tags,
+            name, site, domain, weight, noFailover, noSync, priority, upstreams, cloneFrom, noReads, tags,
             OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
         };
         command.SetAction(async (parsed, cancellationToken) =>
@@ -33,6 +34,7 @@ internal static class NodeSetCommand
             var request = new SetNodeRequest
             {
                 Name = parsed.GetRequiredValue(name),
+                Site = parsed.GetValue(site),
                 FailureDomain = parsed.GetValue(domain),
                 Weight = parsed.GetValue(weight),
                 NoFailover = parsed.GetValue(noFailover),

@@ -34,11 +34,12 @@ internal static class PlaygroundCommand
         };
         var tls =
             new Option<bool>("--tls") { Description = "Require client certificates for etcd and the agents. Use this on a shared host." };
+        var site = new Option<string?>("--site") { Description = "The name of a second site, which gets half of the nodes." };
         var backup = new Option<bool>("--backup") { Description = "Create a backup repository in the playground's directory." };
         var up = new Command(
             "new", "Creates a complete cluster on this host. The cluster keeps running after the command exits.")
         {
-            name, nameOption, manager, nodes, members, tls, backup, settings
+            name, nameOption, manager, nodes, members, tls, site, backup, settings
         };
         up.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
@@ -49,6 +50,7 @@ internal static class PlaygroundCommand
                 Nodes = parsed.GetValue(nodes),
                 EtcdMembers = parsed.GetValue(members),
                 Tls = parsed.GetValue(tls),
+                Site = parsed.GetValue(site),
                 Backup = parsed.GetValue(backup),
                 Settings = ReadSettings(parsed.GetValue(settings) ?? []),
                 AgentExecutable = OwnProgram.Path,

@@ -15,16 +15,17 @@ internal static class ConnectionStringCommand
         var readOnly =
             new Option<bool>("--read-only") { Description = "Use the poolers' read-only entry, which follows a healthy standby." };
         var poolers = new Option<string[]>("--pooler") { Description = "A pooler to list. Can be repeated. Default: all poolers." };
+        var site = new Option<string?>("--site") { Description = "The application's site, which is listed first." };
         var command = new Command("connection-string", "Prints a connection string for applications, with timeouts that suit a failover.")
         {
-            driver, database, user, caFile, readOnly, poolers,
+            driver, database, user, caFile, readOnly, poolers, site,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
             var (text, warnings) = await cluster.GetConnectionStringAsync(
                 parsed.GetValue(driver), Given(database), Given(user), Given(caFile), parsed.GetValue(readOnly),
-                parsed.GetValue(poolers) ?? [], cancellationToken);
+                parsed.GetValue(poolers) ?? [], Given(site), cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(new ConnectionAdvice(text, warnings), OutputJson.Indented.ConnectionAdvice);

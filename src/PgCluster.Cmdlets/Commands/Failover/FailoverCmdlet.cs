@@ -18,6 +18,11 @@ public abstract class FailoverCmdlet : ClusterCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string? Target { get; set; }
 
+    /// <summary>The site to move the primary to. Without it, only the nodes of the active site are candidates.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Site { get; set; }
+
     /// <summary>
     /// Requests a forced failover, for a primary that is down or unresponsive. This switch does not allow data loss (see
     /// <c>-AllowDataLoss</c>) and does not skip the confirmation prompt.
@@ -43,6 +48,7 @@ public abstract class FailoverCmdlet : ClusterCmdlet
     private protected FailoverRequest Request(string why) => new()
     {
         Target = Target,
+        Site = Site,
         Force = Force,
         AllowDataLoss = AllowDataLoss,
         BlockerPolicy = BlockerPolicy,

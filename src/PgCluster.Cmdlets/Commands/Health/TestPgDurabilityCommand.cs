@@ -10,7 +10,7 @@ public sealed class TestPgDurabilityCommand : ClusterCmdlet, ITestCmdlet
 {
     /// <summary>
     /// The loss to simulate. <c>Node</c> is any single node. <c>Zone</c> is all nodes of any one failure domain
-    /// (<c>nodes.failure_domain</c>). A node without a failure domain counts as a separate domain.
+    /// (<c>nodes.failure_domain</c>). A node without a failure domain counts as a separate domain. <c>Site</c> is a whole site.
     /// </summary>
     [Parameter(Position = 0)]
     public DurabilityScope Survive { get; set; } = DurabilityScope.Node;
@@ -30,7 +30,8 @@ public sealed class TestPgDurabilityCommand : ClusterCmdlet, ITestCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose(
-            $"Simulating the loss of each {(Survive == DurabilityScope.Node ? "node" : "failure domain")} of cluster '{Session.Cluster}'.");
+            $"Simulating the loss of each {(Survive == DurabilityScope.Zone ? "failure domain" : $"{Survive}".ToLowerInvariant())} "
+            + $"of cluster '{Session.Cluster}'.");
         var verdicts = await Client.TestDurabilityAsync(Survive, cancellationToken);
         await Verdict!.WriteAsync(
             pipeline, $"Durability of {Session}",

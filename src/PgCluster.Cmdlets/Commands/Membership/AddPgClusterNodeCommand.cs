@@ -66,7 +66,12 @@ public sealed class AddPgClusterNodeCommand : HostCmdlet
     [ValidateNotNull]
     public string LogFile { get; set; } = "";
 
-    /// <summary>The rack, zone or site of the node.</summary>
+    /// <summary>The site of the host. A new name creates the second site. Omit it for a witness at a third place.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Site { get; set; }
+
+    /// <summary>The rack or zone of the node.</summary>
     [Parameter]
     [ValidateNotNull]
     public string FailureDomain { get; set; } = "";
@@ -130,6 +135,7 @@ public sealed class AddPgClusterNodeCommand : HostCmdlet
             Agent = Agent ?? Address(NodeConfig.UsualAgentPort),
             Http = Http ?? Address(NodeConfig.UsualHttpPort),
             LogFile = LogFile,
+            Site = Site,
             FailureDomain = FailureDomain,
             Weight = Weight,
             NoFailover = NoFailover,

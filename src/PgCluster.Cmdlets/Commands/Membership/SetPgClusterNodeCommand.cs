@@ -26,7 +26,12 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>The rack, zone or site of the node. An empty string removes the value.</summary>
+    /// <summary>The site of a standby. A new name creates the second site.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Site { get; set; }
+
+    /// <summary>The rack or zone of the node. An empty string removes the value.</summary>
     [Parameter]
     [ValidateNotNull]
     public string? FailureDomain { get; set; }
@@ -85,7 +90,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
         _options = NoOptions with
         {
             FailureDomain = FailureDomain, Weight = Weight, NoFailover = NoFailover, NoSync = NoSync, SyncPriority = SyncPriority,
-            ReplicateFrom = ReplicateFrom, CloneFrom = CloneFrom, NoLoadBalance = NoLoadBalance, Tags = Tag,
+            ReplicateFrom = ReplicateFrom, CloneFrom = CloneFrom, NoLoadBalance = NoLoadBalance, Tags = Tag, Site = Site,
         };
 
         // With an option on the command line, the input only selects nodes: its other values may be outdated.

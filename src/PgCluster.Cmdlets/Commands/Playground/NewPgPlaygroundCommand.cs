@@ -48,6 +48,11 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
     [Parameter]
     public SwitchParameter Tls { get; set; }
 
+    /// <summary>The name of a second site, which gets half of the nodes, rounded down.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Site { get; set; }
+
     /// <summary>Creates a backup repository in the playground's directory. This requires pgBackRest.</summary>
     [Parameter]
     public SwitchParameter Backup { get; set; }
@@ -76,6 +81,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
             Nodes = Nodes,
             EtcdMembers = EtcdMembers,
             Synchronous = !Asynchronous,
+            Site = Site,
             Tls = Tls,
             Backup = Backup,
             Settings = OptionTable.Read(Setting),

@@ -41,12 +41,17 @@ public sealed class GetPgConnectionStringCommand : ClusterCmdlet
     [ValidateNotNullOrEmpty]
     public string[]? Pooler { get; set; }
 
+    /// <summary>The application's site, whose virtual address or poolers are listed first.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Site { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Reading the settings of the poolers of cluster '{Session.Cluster}'.");
         var (text, warnings) =
-            await Client.GetConnectionStringAsync(Driver, Database, User, CaFile, ReadOnly, Pooler ?? [], cancellationToken);
+            await Client.GetConnectionStringAsync(Driver, Database, User, CaFile, ReadOnly, Pooler ?? [], Site, cancellationToken);
         foreach (var warning in warnings)
         {
             pipeline.Warning(warning);

@@ -81,6 +81,9 @@ internal sealed record OperationDecision(string Id, DecisionState State, string?
     /// </summary>
     public IReadOnlyList<string>? Waivers { get; init; }
 
+    /// <summary>The site that the operator has named; null for the active one.</summary>
+    public string? Site { get; init; }
+
     public bool Waives(string waiver) => Waivers?.Contains(waiver) != false;
 
     public static string Key => StoreKeys.Operation;

@@ -26,7 +26,10 @@ internal sealed record MemberRecord : IJsonRecord, INodeAttributes
     /// <summary>File that takes the server's output when the agent starts it.</summary>
     public string? LogFile { get; init; }
 
-    /// <summary>Rack, zone or site.</summary>
+    /// <summary>See <see cref="Configuration.NodeConfig.Site"/>.</summary>
+    public string? Site { get; init; }
+
+    /// <summary>Rack or zone.</summary>
     public string? FailureDomain { get; init; }
 
     /// <summary>Preference among equals.</summary>

@@ -58,6 +58,7 @@ internal static class MemberRule
         ?? (record.DataDirectory?.StartsWith('/') == false ? "its data_directory is not an absolute path" : null)
         ?? Check("data_directory", ConfigKinds.Text, record.DataDirectory)
         ?? Check("log_file", ConfigKinds.Text, record.LogFile)
+        ?? Check("site", SiteConfig.NameKind, record.Site)
         ?? Check("failure_domain", ConfigKinds.Text, record.FailureDomain?.Trim())
         ?? (record.SyncPriority < 0 ? "its sync_priority is negative" : null)
         ?? record.ReplicateFrom?.Select(node => Check("replicate_from", ConfigKinds.Name, node ?? "")).FirstOrDefault(m => m is not null)

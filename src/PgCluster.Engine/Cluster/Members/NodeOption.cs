@@ -12,6 +12,7 @@ internal sealed record NodeOption(
 {
     public static IReadOnlyList<NodeOption> All { get; } =
     [
+        Row("site", m => m.Site, n => n.Site, (m, v) => m with { Site = v }, (n, v) => n with { Site = v! }),
         Row("failure_domain", m => m.FailureDomain, n => n.FailureDomain,
             (m, v) => m with { FailureDomain = v }, (n, v) => n with { FailureDomain = v! }),
         Row("weight", m => m.Weight, n => n.Weight,

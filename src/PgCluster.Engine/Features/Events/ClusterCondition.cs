@@ -13,6 +13,7 @@ internal static class ClusterCondition
     public const string CommitsBlocked = nameof(CommitsBlocked);
     public const string NoSynchronousStandby = nameof(NoSynchronousStandby);
     public const string NoSuccessor = nameof(NoSuccessor);
+    public const string SiteDisconnected = nameof(SiteDisconnected);
     public const string EtcdFull = nameof(EtcdFull);
     public const string EtcdUnreachable = nameof(EtcdUnreachable);
     public const string BackupProblem = nameof(BackupProblem);

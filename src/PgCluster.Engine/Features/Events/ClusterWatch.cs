@@ -104,7 +104,7 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
                 if (!stale && HasObservers && IsHeard)
                 {
                     foreach (var one in _translator.Look(
-                        HealthConsensus.Judge(_votes.Views(), _translator.Nodes.Select(n => n.Name), config.Health), time.GetUtcNow()))
+                        HealthConsensus.Judge(_votes.Views(), config with { Nodes = [.. _translator.Nodes] }), time.GetUtcNow()))
                     {
                         yield return one;
                     }

@@ -81,7 +81,9 @@ internal static class NodeSuspensionChecks
             yield break;
         }
 
-        yield return Policy(view, request, config, node, primary);
+        yield return node.Node.IsRemote
+            ? new("PolicyHolds", CheckStatus.Passed, "no commit waits for the remote site")
+            : Policy(view, request, config, node, primary);
         if (HasFixedList(config)
             && ListOf(view, primary).Standbys.Contains(node.Name, StringComparer.OrdinalIgnoreCase))
         {
@@ -112,7 +114,7 @@ internal static class NodeSuspensionChecks
         string[] left =
         [
             .. view.Nodes.Where(n => n.Name != node.Name && n.Name != primary
-                && n.Node is { NoFailover: false, NoSync: false, ReplicateFrom: [], Suspended: null }
+                && n.Node is { IsRemote: false, NoFailover: false, NoSync: false, ReplicateFrom: [], Suspended: null }
                 && n.Node.State == NodeState.Running
                 && (!HasFixedList(config) || list.Standbys.Contains(n.Name, StringComparer.OrdinalIgnoreCase)
                     || list.Standbys.Contains("*")))

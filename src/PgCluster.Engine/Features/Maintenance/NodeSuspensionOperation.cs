@@ -261,7 +261,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             }
 
             var suspended = await NodeSuspensions.ReadAsync(Store, cancellationToken);
-            var inService = Config.Nodes.Count(n => n.MayBeSynchronous && n.Name != policy.Primary && !suspended.ContainsKey(n.Name));
+            var inService = Config.Nodes.Where(n => !Config.AreApart(n.Name, policy.Primary))
+            .Count(n => n.MayBeSynchronous && n.Name != policy.Primary && !suspended.ContainsKey(n.Name));
             if (Config.Synchronous.Mode == SynchronousMode.Protection && inService < Config.Synchronous.Standbys)
             {
                 return $"{request.Node} remains a synchronous standby, and commits wait while it is down (synchronous.mode is protection)";

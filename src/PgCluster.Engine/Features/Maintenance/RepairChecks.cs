@@ -68,7 +68,7 @@ internal static class RepairChecks
     /// <summary>True when the node streams from the one primary, on its timeline.</summary>
     internal static bool Streams(ClusterView view, string node) => view.Primary is { } primary
         && view.Nodes.FirstOrDefault(n => n.Name == node)?.Node is { Role: NodeRole.Standby, State: NodeState.Running } standby
-        && (standby.Upstream == primary.Name || standby.ReplicateFrom.Contains(standby.Upstream))
+        && (standby.Upstream == primary.Name || standby.IsRemote || standby.ReplicateFrom.Contains(standby.Upstream))
         && standby.Timeline >= primary.Node.Timeline;
 
     private static RepairPlan Plan(ClusterView view, RepairRequest request, IReadOnlyList<PreflightCheck> checks) => new()

@@ -48,7 +48,8 @@ internal abstract class RollingRestartOperation(ClusterScope cluster, string why
     protected void RestartSteps(ClusterView view, RestartSequence sequence, bool isIrreversible)
     {
         var poolers = PoolersToPause(view);
-        string[] standbys = [.. view.Nodes.Where(n => n.Node is { Role: NodeRole.Standby, State: NodeState.Running }).Select(n => n.Name)];
+        string[] standbys =
+            [.. view.Nodes.Where(n => n.Node is { Role: NodeRole.Standby, State: NodeState.Running, IsRemote: false }).Select(n => n.Name)];
         foreach (var (node, reason) in sequence.Nodes)
         {
             if (node == Primary)

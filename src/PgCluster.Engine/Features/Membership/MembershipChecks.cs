@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Replication;
 
@@ -14,6 +15,7 @@ internal static class MembershipChecks
             .. Common(facts), .. WellFormed(request),
             .. Free(request.Relocates ? facts.With(request.Name, new() { Removed = true }) : facts.Config, request),
             .. Paths(facts.File, request),
+            .. SiteMemberChecks.Add(facts.View, request),
             .. Rules(facts.Config, facts.With(request.Name, RecordOf(request)))
         ];
         return Plan(OperationKinds.AddNode, facts, checks);
@@ -43,6 +45,7 @@ internal static class MembershipChecks
         PreflightCheck[] checks =
         [
             .. Managed(facts), WellFormed(request), .. retires ? Retired(facts, after, node.Name) : [], .. Rules(facts.Config, after),
+            .. SiteMemberChecks.Set(facts.View, facts.Config, node, after.Node(node.Name).Site),
             .. RecordOf(request) with { FailureDomain = null, Weight = null, NoFailover = null, By = null } == new MemberRecord()
                 ? []
                 : VersionChecks.CurrentAgents(facts.View.Nodes.Select(n => (n.Name, n.Node.AgentVersion)), "apply these options"),
@@ -58,6 +61,7 @@ internal static class MembershipChecks
         Http = request.Http,
         DataDirectory = request.DataDirectory,
         LogFile = request.LogFile,
+        Site = request.Site,
         FailureDomain = request.FailureDomain,
         Weight = request.Weight,
         NoFailover = request.NoFailover,
@@ -209,7 +213,7 @@ internal static class MembershipChecks
     private static IEnumerable<PreflightCheck> Retired(MembershipFacts facts, ClusterConfig after, string name)
     {
         var primary = facts.View.Leader?.Node ?? facts.View.Primary?.Name;
-        var left = after.Nodes.Where(n => !n.NoFailover).Select(n => n.Name).ToArray();
+        var left = after.Nodes.Where(n => !n.NoFailover && !after.AreApart(n.Name, primary)).Select(n => n.Name).ToArray();
         yield return left switch
         {
             [] => new("SomebodyMayLead", CheckStatus.Failed, $"{name} is the only node that can become the leader",

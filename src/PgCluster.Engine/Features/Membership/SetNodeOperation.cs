@@ -19,7 +19,8 @@ internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file,
             AgentsStep("wait until every agent has loaded the new settings", facts.Config.Nodes);
         }
 
-        if (node.MayBeSynchronous && !changed.MayBeSynchronous && CommitsWait && Plan.From is { } primary && primary != node.Name)
+        if (node.MayBeSynchronous && (!changed.MayBeSynchronous || facts.After(request).AreApart(node.Name, Plan.From))
+            && CommitsWait && Plan.From is { } primary && primary != node.Name)
         {
             Step("synchronous", $"wait until {node.Name} is replaced as a synchronous standby", [primary],
                 ToSettle, WaitUntilNotSynchronousAsync);

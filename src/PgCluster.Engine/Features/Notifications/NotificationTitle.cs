@@ -37,6 +37,7 @@ internal static class NotificationTitle
             ClusterCondition.CommitsBlocked =>
                 ("Commits are blocked: too few synchronous standbys are streaming", "Commits are no longer blocked"),
             ClusterCondition.NoSynchronousStandby => ("Commits no longer wait for a standby", "Commits wait for a standby again"),
+            ClusterCondition.SiteDisconnected => ("The remote site receives no WAL", "The remote site receives WAL again"),
             ClusterCondition.NoSuccessor => ("No standby is eligible for failover", "A standby is eligible for failover again"),
             ClusterCondition.EtcdFull => ("etcd is full and refuses writes", "etcd accepts writes again"),
             ClusterCondition.EtcdUnreachable => ("etcd is unreachable", "etcd is reachable again"),

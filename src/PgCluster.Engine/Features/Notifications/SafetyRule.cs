@@ -70,6 +70,11 @@ internal static class SafetyRule
             yield return new(ClusterCondition.NoSynchronousStandby, required == 0, waits);
         }
 
+        if (primary.Site?.Link is { } link)
+        {
+            yield return new(ClusterCondition.SiteDisconnected, !link.IsReceiving, link.ToString());
+        }
+
         if (facts.Election is { } election)
         {
             yield return new(ClusterCondition.NoSuccessor, election.Winner is null, election.Evidence);

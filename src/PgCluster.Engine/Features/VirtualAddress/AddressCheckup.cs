@@ -7,12 +7,20 @@ internal static class AddressCheckup
 {
     public const string Name = "VirtualAddress";
 
-    public static string[] HoldersIn(ClusterView view) =>
-        [.. view.Nodes.Where(node => node.Report?.VirtualAddress?.Holds == true).Select(node => node.Name)];
+    public static string[] HoldersIn(ClusterView view, string? site) =>
+        [.. view.Nodes.Where(node => node.Node.Site == site && node.Report?.VirtualAddress?.Holds == true).Select(node => node.Name)];
 
+    /// <summary>Other checks report a site at which no agent responds.</summary>
     public static async Task<IEnumerable<PreflightCheck>> RunAsync(ClusterScope cluster, ClusterView view, CancellationToken token)
     {
-        var (ip, holders) = (cluster.Config.VirtualAddress.Ip, HoldersIn(view));
+        var sites = view.Nodes.Where(node => node.Answers).Select(node => node.Node.Site).Distinct().Select(cluster.Config.AtSite)
+            .Where(site => site.VirtualAddress.IsEnabled).Select(site => RunAtSiteAsync(cluster with { Config = site }, view, token));
+        return (await Task.WhenAll(sites)).SelectMany(checks => checks);
+    }
+
+    private static async Task<IEnumerable<PreflightCheck>> RunAtSiteAsync(ClusterScope cluster, ClusterView view, CancellationToken token)
+    {
+        var (ip, holders) = (cluster.Config.VirtualAddress.Ip, HoldersIn(view, cluster.Config.Nodes[0].Site));
         var nodes = view.Nodes.Where(node => node.Report is not null && cluster.Config.Poolers.Any(pooler => pooler.Node == node.Name));
         PreflightCheck?[] problems =
         [

@@ -9,7 +9,7 @@ internal sealed class AddressMove(ClusterScope cluster, ClusterView view, string
     public const string Text = "move the virtual address to another node, which disconnects its clients";
 
     /// <summary>Empty if the node does not have the address.</summary>
-    public string[] Nodes => [.. AddressCheckup.HoldersIn(view).Intersect([from])];
+    public string[] Nodes => [.. AddressCheckup.HoldersIn(view, cluster.Config.SiteOf(from)).Intersect([from])];
 
     /// <summary>The step's timeout, which leaves time to report the obstacle.</summary>
     public TimeSpan Timeout => cluster.Config.Failover.FollowTimeout * 2;
@@ -24,7 +24,7 @@ internal sealed class AddressMove(ClusterScope cluster, ClusterView view, string
         async Task<PgClusterException?> FindObstacleAsync()
         {
             var now = await new ClusterObserver(cluster).ObserveAsync(cancellationToken);
-            next = AddressCheckup.HoldersIn(now) is [var only] ? only : from;
+            next = AddressCheckup.HoldersIn(now, cluster.Config.SiteOf(from)) is [var only] ? only : from;
             var why = next == from ? "no other node has taken it" : await cluster.Peers.Address(from).TryAsClientAsync(cancellationToken);
             return why is null ? null : new(Reason.NoEligibleCandidate, $"could not move the virtual address from {from}: {why}")
             {

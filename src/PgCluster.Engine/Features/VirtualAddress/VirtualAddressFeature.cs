@@ -7,8 +7,6 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 /// <summary>One address for all clients, which belongs to a node whose pooler works.</summary>
 internal sealed class VirtualAddressFeature : Feature
 {
-    public override IEnumerable<string> Keys => [AddressRecord.Key];
-
     public override IEnumerable<(string Name, string[] Consequences)> Causes => [("PoolerAnswers", [AddressCheckup.Name])];
 
     /// <summary>Gives an agent its ports. Call it before the agent runs, if the cluster has a virtual address.</summary>
@@ -17,14 +15,16 @@ internal sealed class VirtualAddressFeature : Feature
         agent.Duties.OfType<Duty>().Single().Attach(host, console);
 
     public override NodeDuty? CreateDuty(NodeContext node, NodeStepDown stepDown, ServerStart start) =>
-        node.Config.VirtualAddress.IsEnabled ? new Duty(node) : null;
+        node.OwnSite.VirtualAddress.IsEnabled ? new Duty(node) : null;
 
     public override Task<IEnumerable<PreflightCheck>> CheckAsync(ClusterScope cluster, ClusterView view, CancellationToken token) =>
-        cluster.Config.VirtualAddress.IsEnabled ? AddressCheckup.RunAsync(cluster, view, token) : base.CheckAsync(cluster, view, token);
+        AddressCheckup.RunAsync(cluster, view, token);
 
     private sealed class Duty(NodeContext node) : NodeDuty
     {
         private AddressKeeper _keeper = null!;
+
+        public override IEnumerable<string> Keys => [AddressRecord.KeyOf(node.Self.Site)];
 
         public override IEnumerable<(string Name, Func<CancellationToken, Task> RunAsync)> Loops =>
         [

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Leadership;
 
 /// <summary>A node's input to an election.</summary>
-/// <param name="FailureDomain">Rack, zone or site.</param>
+/// <param name="FailureDomain">Rack or zone.</param>
 /// <param name="Weight">The operator's preference among equal candidates.</param>
 /// <param name="Vote">The server's status after its agent disconnected it from its upstream; null when the agent did not respond.</param>
 /// <param name="Silence">The reason why there is no vote.</param>

@@ -66,6 +66,7 @@ internal sealed class LeaseAdmission
             "its promotion is no longer pending",
         LeaseClaim.Election when _state.IsSuspended => "the cluster is in maintenance mode",
         LeaseClaim.Election when _state[StoreKeys.SuspendedNodes + Node] is not null => "it is out of service",
+        LeaseClaim.Election when _agent.RemoteSite is { } site => $"it is at the remote site {site}",
         LeaseClaim.Transfer or LeaseClaim.Force => OperationNamesNode(_state.Operation),
         _ => null,
     };
@@ -76,6 +77,7 @@ internal sealed class LeaseAdmission
             $"operation {Request.Operation?.Id} is no longer the cluster's current operation",
         _ when current.State != DecisionState.Running || current.Target != Node =>
             $"operation {current.Id} has state {current.State} and target {current.Target}",
+        _ when _agent.RemoteSite is { } site && current.Site != site => $"operation {current.Id} is not a move to the site {site}",
         _ => null,
     };
 

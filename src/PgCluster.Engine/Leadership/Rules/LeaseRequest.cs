@@ -59,6 +59,9 @@ internal sealed record AgentFacts
     /// <inheritdoc cref="Engine.Replication.CommitQuorum.RecordsAreOutdated"/>
     public required bool RecordsAreOutdated { get; init; }
 
+    /// <summary>This node's site if the last leader is at the other one; otherwise null.</summary>
+    public required string? RemoteSite { get; init; }
+
     /// <summary>Why a primary with replaced data may still be running; null if none is.</summary>
     public required string? ReplacedPrimary { get; init; }
 }

@@ -19,7 +19,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     protected override void AddSteps(ClusterView view, string target)
     {
-        var cascading = Cascading(view, target, Plan.Forced);
+        var cascading = Config.AreApart(target, Plan.From) ? [] : Cascading(view, target, Plan.Forced);
 
         // A crashed primary is left out. It must be repaired first, because it may have WAL that the new primary lacks.
         string[] standbys =
@@ -27,6 +27,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                 .. view.Nodes.Where(n => n.Name != target && n.Postgres is not null && (!Plan.Forced || n.Node.Role == NodeRole.Standby))
                 .Where(n => n.Node.Suspended is null || n.AcceptsConnections)
                 .Where(n => Plan.Forced || !StreamsIndirectly(view, n))
+                .Where(n => !Config.AreApart(n.Name, target) || (!Plan.Forced && !n.Node.IsRemote))
                     .Select(n => n.Name)
             ];
 
@@ -83,6 +84,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         var held = await base.LockAsync(cancellationToken);
         var decision = new OperationDecision(Plan.Id, DecisionState.Running, Plan.From, Target.Name)
         {
+            Site = Request.Site,
             Fences = _fences ? true : null,
             Waivers = !Plan.Forced ? [] : Request.AllowDataLoss ? [Waiver.UnprovenStop, Waiver.DataLoss] : [Waiver.UnprovenStop],
         };
@@ -131,7 +133,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             ? [
                 .. view.Nodes.Where(
                     n => n.Name != target && n.Node is { Role: NodeRole.Standby, State: NodeState.Running, Suspended: null })
-                    .Where(n => !StreamsIndirectly(view, n) && n.Postgres?.ApplyDelayMs is not > 0)
+                    .Where(n => !n.Node.IsRemote && !StreamsIndirectly(view, n) && n.Postgres?.ApplyDelayMs is not > 0)
                     .Select(n => n.Name)
             ]
             : [];
@@ -139,7 +141,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     /// <summary>A cascading standby gets the new timeline through its upstream, so it is not repointed.</summary>
     private static bool StreamsIndirectly(ClusterView view, NodeObservation node) =>
-        node.Node is { ReplicateFrom.Count: > 0, Upstream: { } upstream } && upstream != view.Primary?.Name;
+        node is { MayCascade: true, Node.Upstream: { } upstream } && upstream != view.Primary?.Name;
 
     private static bool IsSatisfiedBy(SynchronousPolicyRecord policy, string standby) =>
         policy.Count == 0 || (policy.Count == 1 && (policy.Standbys.Contains(standby) || policy.Standbys.Contains("*")));

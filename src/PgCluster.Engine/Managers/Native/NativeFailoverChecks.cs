@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Features.Archive;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Replication;
 
@@ -15,7 +16,7 @@ internal static class NativeFailoverChecks
     {
         var forced = !view.RunningPrimaries.Any();
         var from = forced ? view.PublishedNode : view.Primary;
-        var candidates = CandidateRule.Judge(view.Nodes, from, forced, options.MaxLag);
+        var candidates = CandidateRule.Judge(view.Nodes, from, forced, options.MaxLag, request.Site);
         var target = request.Target ?? candidates.FirstOrDefault(c => c.Eligible)?.Node;
 
         PreflightCheck[] checks =
@@ -24,6 +25,7 @@ internal static class NativeFailoverChecks
             CommonChecks.LockFree(view, request.HeldLockKey),
             .. forced ? ForcedChecks(view, request, from, target) : PlannedChecks(view, request, options, from, target),
             FailoverChecks.Target(request, candidates, target),
+            .. SiteMoveChecks.Run(view, request, target, forced),
             .. FailoverChecks.Redirected(view),
             .. FailoverChecks.PoolersInUse(view).Select(p => FailoverChecks.Pooler(view, p, from, forced, request)),
             .. FailoverChecks.Proxies(view, forced, request),

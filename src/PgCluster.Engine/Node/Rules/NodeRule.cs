@@ -173,6 +173,7 @@ internal static class NodeRule
             IsAsElected(s, leader) ? NodeAction.FinishPromotion : s.HoldsLease ? NodeAction.ReleaseLeadership : NodeAction.None,
         { } =>
             !s.LeaderStreams || s.OperationRuns ? NodeAction.None : s.Stranded && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.Follow,
+        null when s.IsRemote => NodeAction.None,
         null => s.Mode == FailoverMode.Manual || s.Suspended || s.Promised || s.LastLeader is null || s.OperationFences ? NodeAction.None
             : s.Mode == FailoverMode.Advice ? NodeAction.Advise
 

@@ -76,6 +76,9 @@ internal record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True when there has been no leader for long enough that another node could have been elected.</summary>
     public bool ElectionIsOverdue { get; init; }
 
+    /// <inheritdoc cref="NodeContext.IsRemote"/>
+    public bool IsRemote { get; init; }
+
     /// <summary>failover.mode.</summary>
     public FailoverMode Mode { get; init; } = FailoverMode.Automatic;
 
@@ -102,9 +105,9 @@ internal record NodeSituation(string Self, PostgresStatus Server)
     public bool FailoverIsOverdue =>
         this is { Leader: null, ElectionIsOverdue: true, Mode: FailoverMode.Automatic, Suspended: false, Locked: false };
 
-    /// <summary>True when an automatic failover is overdue, and this node has neither a standby nor the last leader's data.</summary>
+    /// <summary>True when an automatic failover is overdue, and this node can be neither elected nor resumed.</summary>
     public bool IsLeftWithoutLeader =>
-        FailoverIsOverdue && (Server.Data == DataDirectoryState.Empty || (Server.Role == NodeRole.Primary && IsSuperseded));
+        FailoverIsOverdue && (IsRemote || Server.Data == DataDirectoryState.Empty || (Server.Role == NodeRole.Primary && IsSuperseded));
 
     /// <summary>True while an operation is in progress. The operation then chooses each standby's upstream.</summary>
     public bool OperationRuns => Locked && Decision is { State: DecisionState.Running };

@@ -23,7 +23,8 @@ internal static class DurabilityRule
                 Reason.NoPrimary, "durability cannot be tested because the cluster does not have exactly one primary");
         return [.. view.Nodes
             .GroupBy(
-                n => scope == DurabilityScope.Node || n.Node.FailureDomain.Length == 0 ? n.Name : n.Node.FailureDomain,
+                n => scope == DurabilityScope.Site ? n.Node.Site
+                    : scope == DurabilityScope.Node || n.Node.FailureDomain.Length == 0 ? n.Name : n.Node.FailureDomain,
                 FailureDomain.Comparer)
             .OrderBy(g => g.Key, StringComparer.Ordinal)
             .Select(g => Judge(view, config, primary, scope, g.Key, [.. g.Select(n => n.Name)]))];
@@ -64,6 +65,20 @@ internal static class DurabilityRule
                     $"; commits block because only {verdict.Votes.Count} of {w} synchronous standbys remain")),
                 Advice = verdict.CommitsGoOn || config.Synchronous.Mode == SynchronousMode.Availability ? ""
                     : $"require fewer synchronous standbys, or add standbys outside {name}",
+            };
+        }
+
+        if (scope == DurabilityScope.Site)
+        {
+            return verdict with
+            {
+                CommitsGoOn = false,
+                Evidence = left.Length == 0
+                    ? "no standby is left to promote"
+                    : $"no commit waits for the site {view.RemoteSite}, so it can lack the latest ones",
+                Advice = view.RemoteSite is { } other
+                    ? $"after that loss, run Invoke-PgFailover -Site {other} -Force -AllowDataLoss; Get-PgCluster shows the current lag"
+                    : "add a second site with Add-PgClusterNode -Install -Site",
             };
         }
 
@@ -150,7 +165,8 @@ internal static class DurabilityRule
                 }
                 : null,
             "it has failed too, or its agent does not respond",
-            n.Node.NoFailover ? "is marked no_failover" : n.Node.Suspended is { } suspended ? $"is {suspended}" : null))],
+            n.Node.NoFailover ? "is marked no_failover" : n.Node.IsRemote ? "is at the remote site"
+                : n.Node.Suspended is { } suspended ? $"is {suspended}" : null))],
         new LastLeader(primary.Name, primary.Node.Timeline, "", With),
         policies.Length == 0 ? view.Synchronous : Enumerable.Reverse(policies).Aggregate(
             (SynchronousPolicyRecord?)null, (previous, policy) => policy with { Previous = previous, EndsAt = null }),

@@ -49,7 +49,7 @@ internal static class ReadinessRule
 
         return primary.Standbys.FirstOrDefault(s => s.Name == node.Name) switch
         {
-            null when node.Node.ReplicateFrom.Count > 0 && node.Node.Timeline == leader.Node.Timeline => null,
+            null when node.MayCascade && node.Node.Timeline == leader.Node.Timeline => null,
             null => $"it does not stream from {leads}{Evidence(node)}",
             { State: not "streaming" } peer => $"it does not stream from {leads} yet: {peer.State}",
             _ when node.Node.Timeline != leader.Node.Timeline => string.Create(
@@ -69,7 +69,7 @@ internal static class ReadinessRule
         (_, { } consensus) => consensus.Of(node.Name) is { IsHealthy: false } verdict
             ? string.Create(
                 CultureInfo.InvariantCulture,
-                $"{verdict.HealthyVotes} of {consensus.Voters.Count} observers report it healthy, but {verdict.Needed} are needed")
+                $"{verdict.HealthyVotes} of {verdict.Votes.Count} observers report it healthy, but {verdict.Needed} are needed")
             : null,
     };
 

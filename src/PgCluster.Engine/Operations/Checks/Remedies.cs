@@ -35,7 +35,8 @@ internal static class Remedies
 
     public static string ForNoCandidate(ClusterView view)
     {
-        var standbys = view.Nodes.Where(n => n is { AcceptsConnections: true, Node.Role: NodeRole.Standby }).Select(n => n.Node).ToList();
+        var standbys = view.Nodes.Where(n => n is { AcceptsConnections: true, Node: { Role: NodeRole.Standby, IsRemote: false } })
+            .Select(n => n.Node).ToList();
         return view.Nodes.FirstOrDefault(n => CanStart(view, n)) is { } stopped ? ForNode(view, stopped)
             : standbys.FindAll(n => n is { Suspended: not null, NoFailover: false }) is [_, ..] suspended
                 ? $"run Resume-PgClusterNode {string.Join(", ", suspended.Select(n => n.Name))} when the work there is finished"

@@ -3,6 +3,9 @@ namespace PgCluster.Engine.Operations;
 /// <summary>Orders the results of the health check: each root cause, followed by its consequences, and the passed checks last.</summary>
 internal static class RootCauses
 {
+    /// <summary>The check that explains every problem of the nodes in its <see cref="PreflightCheck.Objects"/>.</summary>
+    public const string Site = "Site";
+
     private static readonly string[] WithoutStandby = ["Successor", "DataLossBound", "Consensus", "Cascade"];
 
     private static readonly string[] WithoutPrimary = [.. WithoutStandby, "OneLeader", "PublishedPrimary", "StandbyStreams"];
@@ -12,6 +15,7 @@ internal static class RootCauses
     [
         ("StoreQuorum", ["StoreEndpoint", "OnePrimary", .. WithoutPrimary]),
         ("StoreSpace", ["Consensus", "Successor", "OneLeader"]),
+        (Site, ["StoreEndpoint", "HostLoss"]),
         ("AgentAnswers", ["OnePrimary", "ClusterPolicy", "PoolerAnswers", .. WithoutStandby]),
         ("ServerRuns", ["OnePrimary", "StandbyStreams", .. WithoutStandby]),
         ("NewSessions", ["OnePrimary", "StandbyStreams", "Consensus", ServingChecks.Databases]),
@@ -49,6 +53,9 @@ internal static class RootCauses
         check.Status == CheckStatus.Failed && Array.FindIndex(Causes, c => c.Name == check.Name) is >= 0 and var at ? at : Causes.Length;
 
     private static bool Explains(PreflightCheck cause, PreflightCheck other) =>
-        cause.Status == CheckStatus.Failed && Causes.Any(known => known.Name == cause.Name && known.Consequences.Contains(other.Name))
+        cause.Status == CheckStatus.Failed && ((cause.Name == Site && cause.Objects.Contains(other.Node)) || IsKnownCause(cause, other));
+
+    private static bool IsKnownCause(PreflightCheck cause, PreflightCheck other) =>
+        Causes.Any(known => known.Name == cause.Name && known.Consequences.Contains(other.Name))
         && (cause.Node is null || other.Node is null || cause.Node == other.Node);
 }

@@ -110,6 +110,7 @@ internal static class SlotCheckup
     private static PreflightCheck Logical(ClusterView view, PostgresStatus primary)
     {
         var missing = view.Nodes.Where(n => n.Name != view.Primary!.Name && n.Postgres?.Role == NodeRole.Standby)
+            .Where(n => !n.Node.IsRemote || n.Node.Upstream == view.Primary!.Name)
             .Select(n => (n.Name, Lost: LogicalSlots.LostWith(primary, n.Postgres))).Where(n => n.Lost.Count > 0).ToArray();
         return missing.Length == 0
             ? new("LogicalSlots", CheckStatus.Passed, "every standby has a copy of each logical slot")

@@ -16,9 +16,13 @@ internal static class CandidateRule
     /// <param name="primary">The current or the failed primary; null when unknown.</param>
     /// <param name="forced">True when no primary is running.</param>
     /// <param name="maxLagBytes">The maximum replay lag of a candidate in a planned failover, in bytes.</param>
+    /// <param name="site">The site of the new primary; null for the active one.</param>
     public static IReadOnlyList<CandidateVerdict> Judge(
-        IReadOnlyList<NodeObservation> nodes, NodeObservation? primary, bool forced, long maxLagBytes)
+        IReadOnlyList<NodeObservation> nodes, NodeObservation? primary, bool forced, long maxLagBytes, string? site = null)
     {
+        var elsewhere = nodes.Where(n => site is null ? n.Node.IsRemote : n.Node.Site != site).ToList();
+        nodes = [.. nodes.Except(elsewhere)];
+
         // A node that may never be promoted must not exclude the others. The commit quorum accounts for its WAL.
         var newestTimeline = nodes.Where(n => !IsPrimary(n, primary) && !n.Node.NoFailover && n.Postgres?.ApplyDelayMs is not > 0)
             .Where(n => n.Node.Role != NodeRole.Primary).Select(n => n.Node.Timeline).DefaultIfEmpty().Max();
@@ -31,7 +35,11 @@ internal static class CandidateRule
             .Select((n, i) => new CandidateVerdict(n.Name, true, i + 1, [Describe(n)]));
         var rejected = judged.Where(j => j.Objections.Count > 0).OrderBy(j => j.Node.Name, StringComparer.Ordinal)
             .Select(j => new CandidateVerdict(j.Node.Name, false, 0, j.Objections));
-        return [.. ranked, .. rejected];
+        return
+        [
+            .. ranked, .. rejected,
+            .. elsewhere.Select(n => new CandidateVerdict(n.Name, false, 0, [$"is at the site {n.Node.Site}, which -Site does not name"])),
+        ];
     }
 
     /// <summary>The published node is a standby again after a failed promotion, or when its disk was reverted.</summary>
@@ -115,6 +123,10 @@ internal static class CandidateRule
             if (node.Node.Upstream != primary?.Name && node.Node.ReplicateFrom.Contains(node.Node.Upstream))
             {
                 objections.Add($"is a cascading standby of {node.Node.Upstream} (a planned failover needs its replicate_from cleared)");
+            }
+            else if (node.Node is { IsRemote: true, Upstream: { } relay } && relay != primary?.Name)
+            {
+                objections.Add($"streams through {relay} (move to that node first)");
             }
             else if (node.Node.SyncState == SyncState.None || (node.Node.Upstream is { } upstream && upstream != primary?.Name))
             {

@@ -19,10 +19,12 @@ internal static class FailoverChecks
         foreach (var node in view.Nodes.Where(n => !n.Answers))
         {
             // A node that is out of service may be powered off. That must not prevent draining the next node.
-            var optional = node.Name != target && (request.Force || node.Node.Suspended is not null);
+            var optional = node.Name != target && (request.Force || node.Node.Suspended is not null
+                || StaysRemote(view, node.Node.Site, request));
             yield return new("AgentAnswers", optional ? CheckStatus.Warning : CheckStatus.Failed,
                 $"the agent of {node.Name}{OutOfService(view, node.Name)} does not respond: {node.Node.Evidence}",
-                "start the agent, or use -Force to continue without this node", Reason.AgentUnreachable);
+                optional ? "the failover continues without this node" : "start the agent, or use -Force to continue without this node",
+                Reason.AgentUnreachable);
         }
 
         if (view.Nodes.All(n => n.Answers))
@@ -102,7 +104,7 @@ internal static class FailoverChecks
         if (pooler.State == PoolerState.Unreachable)
         {
             var suspension = OutOfService(view, pooler.Node);
-            return new("PoolerAnswers", CanSkip(view, pooler, request) ? CheckStatus.Warning : CheckStatus.Failed,
+            return new("PoolerAnswers", CanSkip(view, observed, request) ? CheckStatus.Warning : CheckStatus.Failed,
                 $"pooler {pooler.Name}{(suspension.Length > 0 ? $" on {pooler.Node}{suspension}" : "")} does not respond: "
                     + $"{pooler.Evidence}",
                 $"start PgBouncer and its controller at {pooler.Keeper}, or use -Force to continue without this pooler",
@@ -156,8 +158,13 @@ internal static class FailoverChecks
     }
 
     /// <summary>True for an unreachable pooler that the failover may skip, because its host may be down or powered off.</summary>
-    private static bool CanSkip(ClusterView view, PoolerInfo pooler, FailoverRequest request) =>
-        pooler.State == PoolerState.Unreachable && (request.Force || OutOfService(view, pooler.Node).Length > 0);
+    private static bool CanSkip(ClusterView view, PoolerObservation observed, FailoverRequest request) =>
+        observed.Pooler.State == PoolerState.Unreachable
+        && (request.Force || OutOfService(view, observed.Pooler.Node).Length > 0 || StaysRemote(view, observed.Site, request));
+
+    /// <summary>The active site does not depend on the link.</summary>
+    private static bool StaysRemote(ClusterView view, string? site, FailoverRequest request) =>
+        site is not null && site == view.RemoteSite && site != request.Site;
 
     /// <summary>The node's suspension as a parenthetical clause; empty when the node is in service or null.</summary>
     private static string OutOfService(ClusterView view, string? node) =>
@@ -189,7 +196,7 @@ internal static class FailoverChecks
             { Proxy: null } =>
             [
                 new PreflightCheck(
-                    "ProxyAlive", forced || CanSkip(view, p.Pooler, request) ? CheckStatus.Warning : CheckStatus.Failed,
+                    "ProxyAlive", forced || CanSkip(view, p, request) ? CheckStatus.Warning : CheckStatus.Failed,
                     $"no proxy is running for pooler {p.Name}, so it cannot be repointed",
                     $"start pgcluster proxy --pooler {p.Name}", Reason.PoolerUnreachable)
             ],

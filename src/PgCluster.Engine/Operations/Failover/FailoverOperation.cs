@@ -56,6 +56,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     public static FailoverOperation For(ClusterScope cluster, FailoverRequest request, IReadOnlyList<string>? certificate = null)
     {
+        request = request with { Site = request.Site is { } typed ? cluster.Config.SiteNamed(typed) : null };
         var failover = cluster.Manager.CreateFailover(cluster, request);
         failover.Certificate = certificate;
         return failover;
@@ -66,6 +67,12 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     public OperationPlan Decide(ClusterView view)
     {
+        if (request is { Site: { } site, Target: null } && view.Primary is { } primary && primary.Node.Site == site)
+        {
+            PreflightCheck arrived = new("TargetSite", CheckStatus.Warning, $"the primary {primary.Name} is already at the site {site}");
+            return CreatePlan(view.Judged(OperationKinds.Failover, [arrived]), () => { });
+        }
+
         _areClientsElsewhere = view.Redirect is { PointsOutsideCluster: true };
         _toRepoint = [.. FailoverChecks.PoolersInUse(view).Where(p => p.Pooler.State != PoolerState.Unreachable).Select(p => p.Name)];
         _toPause = [.. FailoverChecks.PoolersInUse(view).Where(p => p.ShouldPause).Select(p => p.Name)];

@@ -15,9 +15,8 @@ internal sealed record ClientLogin(string Database, string? User, string? CaFile
 }
 
 /// <summary>
-/// Builds a connection string with the virtual address, or else with all poolers. Its timeouts follow the leases, so that a client whose
-/// pooler's host is lost moves to
-/// another pooler. None of them limits the duration of a statement.
+/// Builds a connection string with each site's virtual address, or else with its poolers. Its timeouts follow the leases, so that a client
+/// whose pooler's host is lost moves to another pooler. None of them limits the duration of a statement.
 /// </summary>
 internal static class ClientConnectionString
 {
@@ -37,8 +36,8 @@ internal static class ClientConnectionString
         }
 
         // Several PgBouncer processes may share an address (so_reuseport).
-        var hosts = VirtualAddressConfig.EndPointOf(config)?.ToString()
-            ?? string.Join(',', config.Poolers.Select(pooler => new HostPort(pooler.Host, pooler.Port)).Distinct());
+        var hosts = string.Join(',', config.Poolers.Select(pooler =>
+            VirtualAddressConfig.EndPointOf(config.AtSite(config.SiteOf(pooler))) ?? new HostPort(pooler.Host, pooler.Port)).Distinct());
         return driver switch
         {
             ClientDriver.Libpq => Libpq(hosts, login, UserTimeoutMs(config.Leader)),

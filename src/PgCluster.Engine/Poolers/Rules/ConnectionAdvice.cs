@@ -46,7 +46,8 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
                 + "Use prepare_threshold=None with psycopg, or your driver's equivalent.");
         }
 
-        if (driver != ClientDriver.Libpq && !config.VirtualAddress.IsEnabled && config.Poolers is not [{ Node: "" }])
+        if (driver != ClientDriver.Libpq && config.Poolers is not [{ Node: "" }]
+            && config.Poolers.Take(1).Any(first => !config.AtSite(config.SiteOf(first)).VirtualAddress.IsEnabled))
         {
             warnings.Add(
                 $"{(driver == ClientDriver.Jdbc ? "JDBC" : "Npgsql")} cannot tell a lost pooler host from a slow statement, "
@@ -65,6 +66,7 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
     public static ClusterConfig Select(ClusterConfig config, IEnumerable<string> poolers) => config with
     {
         VirtualAddress = new(),
+        Sites = [],
         Poolers =
         [
             .. poolers.Select(name => config.Poolers.FirstOrDefault(p => p.Name.Equals(name, StringComparison.OrdinalIgnoreCase))

@@ -5,7 +5,8 @@ internal static class ReaderRule
 {
     /// <summary>
     /// Keeps the current standby while it streams within the lag limit. A standby that lags is preferred to the primary, which must not be
-    /// overloaded just when the standbys are. Without a primary, any standby that accepts connections serves.
+    /// overloaded just when the standbys are. Without a primary, any standby that accepts connections serves. Reads stay at the
+    /// pooler's site while a node there can serve them.
     /// </summary>
     /// <param name="current">The node that is chosen now; null for the primary.</param>
     /// <returns>The node; null for the primary.</returns>
@@ -17,13 +18,16 @@ internal static class ReaderRule
             return nodes.FirstOrDefault(n => n.Name == current);
         }
 
+        var site = nodes.FirstOrDefault(n => n.Name == pooler.Node)?.Site ?? pooler.Site;
         var hasPrimary = nodes.Any(n => n is { Role: NodeRole.Primary, State: NodeState.Running });
         var domain = nodes.FirstOrDefault(n => n.Name == pooler.Node)?.FailureDomain;
         var spread = pooler.Name.Sum(character => character);
-        return nodes.Index()
+        var isActiveSite = nodes.Any(n => n is { Role: NodeRole.Primary, State: NodeState.Running } && n.Site == site);
+        return nodes.Index().Where(n => n.Item.Site == site || !isActiveSite)
             .Where(n => n.Item is { Role: NodeRole.Standby, NoLoadBalance: false, Suspended: null }
                 && (n.Item.State == NodeState.Running || (n.Item.State == NodeState.NotStreaming && !hasPrimary)))
-            .OrderBy(n => (n.Item.LagBytes > maxLag, n.Item.Name != current, n.Item.Name != pooler.Node, n.Item.FailureDomain != domain))
+            .OrderBy(n => (n.Item.Site != site, n.Item.IsRemote))
+            .ThenBy(n => (n.Item.LagBytes > maxLag, n.Item.Name != current, n.Item.Name != pooler.Node, n.Item.FailureDomain != domain))
             .ThenBy(n => (n.Index + spread) % nodes.Count)
             .Select(n => n.Item).FirstOrDefault();
     }

@@ -33,7 +33,7 @@ public sealed class SharedPoolerTests(TopologyLab lab)
         await Poll.UntilAsync(
             "every pooler has the entry", async () => (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.ReadsFrom is not null));
         var reader = await UntilReadsAsync(node => node != nodes[0]);
-        var advice = await lab.Cluster.GetConnectionStringAsync(ClientDriver.Libpq, null, null, null, readOnly: true, [], Token);
+        var advice = await lab.Cluster.GetConnectionStringAsync(ClientDriver.Libpq, null, null, null, true, [], null, Token);
         Assert.Contains("/app_ro?", advice.Text, StringComparison.Ordinal);
         await using var writers = await lab.StartWritersAsync(4);
 

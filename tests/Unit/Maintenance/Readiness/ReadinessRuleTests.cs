@@ -136,6 +136,7 @@ public sealed class ReadinessRuleTests
         ["pg01", "pg02", "pg03"], ["pg01", "pg02", "pg03"], 2,
         [
             .. new[] { "pg01", "pg02", "pg03" }.Select(n =>
-                new HealthVerdict(n, nodes.Contains(n) ? HealthState.Healthy : HealthState.Unhealthy, nodes.Contains(n) ? 3 : 0, 2, []))
+                new HealthVerdict(n, nodes.Contains(n) ? HealthState.Healthy : HealthState.Unhealthy, nodes.Contains(n) ? 3 : 0, 2,
+                    [.. Enumerable.Range(1, 3).Select(number => new NodeVote { Observer = $"pg0{number}" })]))
         ]);
 }

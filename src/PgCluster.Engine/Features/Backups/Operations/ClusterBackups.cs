@@ -15,7 +15,8 @@ internal sealed class ClusterBackups(ClusterScope cluster)
     /// <summary>The node that reads the repository and restores the cluster: the leader, else the last leader, else any node.</summary>
     /// <exception cref="PgClusterException">No agent responds, or none has a repository.</exception>
     public static NodeObservation NodeOf(ClusterView view) => view.Nodes.Where(node => node.Backup is not null)
-        .OrderBy(node => node.Name != (view.Leader?.Node ?? view.LastLeader?.Node)).FirstOrDefault() ?? throw NoRepository(view);
+        .OrderBy(node => node.Name != (view.Leader?.Node ?? view.LastLeader?.Node)).ThenBy(node => node.Node.IsRemote).FirstOrDefault()
+        ?? throw NoRepository(view);
 
     public async Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken) =>
         await cluster.Peers.Backups(NodeOf(await ObserveAsync(cancellationToken)).Name).SurveyAsync(cancellationToken);

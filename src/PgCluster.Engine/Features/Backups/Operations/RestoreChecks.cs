@@ -57,8 +57,9 @@ internal static class RestoreChecks
             ((request.InPlace || movesPrimary) && view.Nodes.FirstOrDefault(n => n.Backup is { HasReplacedData: null }) is { } old
                 ? $"the agent of {old.Name} is too old for a restore in place or on a standby"
                 : null, "upgrade the agents"),
-            (movesPrimary && !CanLead(node) ? $"{node.Name} is not eligible: {node.CannotLead ?? "no_failover, or suspended"}" : null,
-                "choose another node"),
+            (movesPrimary && !CanLead(node)
+                ? $"{node.Name} is not eligible: {node.CannotLead ?? "no_failover, remote or suspended"}"
+                : null, "choose another node"),
             (view.Nodes.Any(n => n.Backup is { } other && other.IsReadOnly != node.Backup!.IsReadOnly)
                 ? "backup.read_only differs between the nodes"
                 : null, "give every node the same [backup] section"),
@@ -83,7 +84,8 @@ internal static class RestoreChecks
             .Where(name => name != primary && view.ReservationOf(name) is null),
     ];
 
-    public static bool CanLead(NodeObservation node) => node is { CannotLead: null, Node: { NoFailover: false, Suspended: null } };
+    public static bool CanLead(NodeObservation node) =>
+        node is { CannotLead: null, Node: { IsRemote: false, NoFailover: false, Suspended: null } };
 
     public static PreflightCheck OfSchedule(ScheduledOperation scheduled) => new(
         "RestoreSchedule", CheckStatus.Warning,

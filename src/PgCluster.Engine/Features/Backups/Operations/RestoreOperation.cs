@@ -92,7 +92,8 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
             return;
         }
 
-        var standbys = RestoreChecks.StandbysOf(view, node);
+        // The remote site takes one base backup afterwards, so that the replacement does not wait for the link.
+        string[] standbys = [.. RestoreChecks.StandbysOf(view, node).Where(standby => !Config.AreApart(standby, node))];
         var copies = new StandbyCopies(Cluster, Plan.Id, order.IsInPlace ? [] : standbys, request.Force);
         Step("prepare", "copy the side server to the standbys that have the space, while the cluster still runs", copies.Nodes,
             UnlimitedTimeout, ct => copies.TakeAsync(Server!, Progress, ct), ("remove the copies", _ => copies.DiscardAsync()));

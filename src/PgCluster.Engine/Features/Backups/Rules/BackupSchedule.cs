@@ -35,10 +35,14 @@ internal static class BackupSchedule
         && (IsDue(config, config.TestInterval, records.Test?.StartedAt, now)
             || (records.Test is { Passed: false } failed && failed.StartedAt < newest.FinishedAt && failed.Label != newest.Label));
 
-    /// <summary>The node for a test restore: a standby if possible, to spare the primary. Null when no server is running.</summary>
+    /// <summary>
+    /// The node for a test restore: a standby if possible, to spare the primary. A remote one also proves that its site can restore. Null
+    /// when no server is running.
+    /// </summary>
     public static string? TesterOf(IEnumerable<NodeReport> reports) => reports
         .Where(report => report is { Backup: { Problem: null, SideServerPort: null }, Job: null, Postgres.State: NodeState.Running })
-        .OrderBy(report => report.Postgres.Role == NodeRole.Primary).ThenBy(report => report.Name, StringComparer.Ordinal)
+        .OrderBy(report => (report.Postgres.Role == NodeRole.Primary, report.Site?.IsRemote != true))
+        .ThenBy(report => report.Name, StringComparer.Ordinal)
         .FirstOrDefault()?.Name;
 
     /// <summary>The intervals count from the last backup.start_time before the previous run, so the time of day does not drift.</summary>

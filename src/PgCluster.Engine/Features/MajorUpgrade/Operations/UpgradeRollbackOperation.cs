@@ -35,6 +35,9 @@ internal sealed class UpgradeRollbackOperation(
         kept.Node.NoFailover || kept.CannotLead is not null
             ? new("RollbackNode", CheckStatus.Failed, $"{kept.Name} cannot be promoted: {kept.CannotLead ?? "it has no_failover"}",
                 "correct that, and repeat the command", Reason.TargetNotEligible)
+        : kept.Node.IsRemote
+            ? new("RollbackNode", CheckStatus.Failed, $"{kept.Name} is at the remote site",
+                $"run Invoke-PgFailover -Site {kept.Node.Site} first", Reason.TargetNotEligible)
         : view.Leader is null && (view.LastLeader is { MayStillRun: true } || kept.Report?.IsPromised == true)
             ? new("RollbackNode", CheckStatus.Failed, $"{view.LastLeader?.Node} has no leader lease, but may still accept writes",
                 "restore its agent's connection to etcd, or run Invoke-PgFailover -Force first", Reason.OldPrimaryStillRunning)

@@ -60,7 +60,7 @@ internal sealed class AddressKeeper : IAddressAgent
     public void Observe(ClusterState state)
     {
         _timing = AddressTiming.Of(_node.Config, state.Silences, _node.Time.GetUtcNow());
-        Learn(state.Read<AddressRecord>());
+        Learn(_store.Read(state));
     }
 
     /// <summary>Runs until cancelled. The address stays for the next agent process.</summary>
@@ -119,7 +119,7 @@ internal sealed class AddressKeeper : IAddressAgent
     }
 
     private bool IsConfirmed(AddressRecord record, TimeSpan age) =>
-        AddressRule.IsMajority(_peers.Within(age).Count(peer => !record.Supersedes(peer.Record)) + 1, _node.Config.Nodes.Count);
+        AddressRule.IsMajority(_peers.Within(age).Count(peer => !record.Supersedes(peer.Record)) + 1, _node.OwnSite.Nodes.Count);
 
     private void ConsiderHandover(Tenure tenure, IEnumerable<AddressStatus> others, CancellationToken cancellationToken)
     {
@@ -139,7 +139,7 @@ internal sealed class AddressKeeper : IAddressAgent
         var (record, silence) = (tenure.Record, Age(tenure.HeardAt));
         await (record is null ? Task.CompletedTask : Local.ReleaseAsync(record.Why, isReplaced: true, cancellationToken));
         var (isSuspect, peers) = (record is null || silence >= _timing.Suspicion, _peers.Within(_timing.Suspicion));
-        var needsStore = isSuspect && !AddressRule.IsMajority(peers.Length + 1, _node.Config.Nodes.Count);
+        var needsStore = isSuspect && !AddressRule.IsMajority(peers.Length + 1, _node.OwnSite.Nodes.Count);
         _store.Update(record, needsStore, _timing.Suspicion / 2, cancellationToken);
         if (!isSuspect)
         {
@@ -150,7 +150,7 @@ internal sealed class AddressKeeper : IAddressAgent
         _peers.Send(Describe(withClients: false), _timing.Timeout, cancellationToken);
         _ = ProbeAsync(tenure, cancellationToken);
         var isInStore = _store.Within(_timing.Suspicion, record)?.Any(report => report.Node == record?.Node && report.Fault is null);
-        if (!AddressRule.MayReplace(_node.Config.Nodes.Count, peers, isInStore, tenure.WasActive))
+        if (!AddressRule.MayReplace(_node.OwnSite.Nodes.Count, peers, isInStore, tenure.WasActive))
         {
             tenure.DoubtedAt = null;
         }
@@ -186,9 +186,14 @@ internal sealed class AddressKeeper : IAddressAgent
 
     private void Receive(AddressMessage message)
     {
+        if (!_node.Neighbors.Contains(message.Sender.Node))
+        {
+            return;
+        }
+
         Learn(message.Record);
         var (tenure, sender) = (_tenure, message.Sender);
-        if (message.Clients is { } clients && _node.Others.Contains(sender.Node))
+        if (message.Clients is { } clients)
         {
             Local.NoteClients(sender.Node, clients);
         }
@@ -235,6 +240,7 @@ internal sealed class AddressKeeper : IAddressAgent
 
     private async Task<bool> IsPrimaryAsync(string name, CancellationToken cancellationToken) => name == Self
         ? Status.IsPrimary
+        : !_node.Neighbors.Contains(name) ? await _node.PostgresAnswersAsync(name, _timing.Timeout, cancellationToken)
         : await _peers.AskAsync(name, Describe(withClients: false), _timing.Timeout, cancellationToken) is { Sender.IsPrimary: true };
 
     private AddressMessage Describe(bool withClients) =>

@@ -13,6 +13,10 @@ internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> lear
     /// <summary>A silence of this node that has moved the address needlessly, until it is in etcd.</summary>
     public ObservedSilence? FalseAlarm { get; set; }
 
+    private string Key => AddressRecord.KeyOf(node.Self.Site);
+
+    public AddressRecord? Read(ClusterState state) => EngineJson.ReadOrRefuse(state[Key], EngineJson.Default.AddressRecord);
+
     /// <summary>The nodes' reports, if etcd had this appointment within this time; otherwise null.</summary>
     public AddressStatus[]? Within(TimeSpan age, AddressRecord? known) =>
         _latest is { } latest && latest.Record == known && node.Time.GetElapsedTime(latest.AskedAt) < age ? latest.Nodes : null;
@@ -22,7 +26,7 @@ internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> lear
     public void Update(AddressRecord? known, bool needsReports, TimeSpan interval, CancellationToken cancellationToken)
     {
         var isDue = needsReports || FalseAlarm is not null
-            || (node.State is { } state && known?.Supersedes(state.Read<AddressRecord>()) == true);
+            || (node.State is { } state && known?.Supersedes(Read(state)) == true);
         if (isDue && (_update.Task.IsCompleted || _update.Record != known) && Within(interval, known) is null)
         {
             _update = (RunAsync(known, cancellationToken), known);
@@ -34,13 +38,14 @@ internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> lear
         try
         {
             var askedAt = node.Time.GetTimestamp();
-            var (reading, reports) = (node.ReadStateAsync(cancellationToken), node.Store.GetReportsAsync(cancellationToken));
+            var (reading, reports) = (node.ReadStateAsync([Key], cancellationToken), node.Store.GetReportsAsync(cancellationToken));
             await Task.WhenAll(reading, reports);
             var state = await reading;
-            learn(state.Read<AddressRecord>());
-            if (known?.Supersedes(state.Read<AddressRecord>()) != true || await TryWriteAsync(state, known, cancellationToken))
+            learn(Read(state));
+            if (known?.Supersedes(Read(state)) != true || await TryWriteAsync(state, known, cancellationToken))
             {
-                _latest = new(known, [.. (await reports).Select(report => report.VirtualAddress).OfType<AddressStatus>()], askedAt);
+                var local = (await reports).Where(report => node.OwnSite.Nodes.Any(one => one.Name == report.Name));
+                _latest = new(known, [.. local.Select(report => report.VirtualAddress).OfType<AddressStatus>()], askedAt);
                 confirmed();
             }
 
@@ -58,8 +63,8 @@ internal sealed class AddressStore(NodeContext node, Action<AddressRecord?> lear
     /// <summary>Only one agent's write succeeds, so a move has one entry in the history.</summary>
     private async Task<bool> TryWriteAsync(ClusterState state, AddressRecord record, CancellationToken cancellationToken)
     {
-        var isWritten = await TryPutAsync(state, record.Put(), cancellationToken);
-        if (isWritten && state.Read<AddressRecord>() is { } former && former.Node != record.Node)
+        var isWritten = await TryPutAsync(state, new StoreOperation.Put(Key, record.ToJson()), cancellationToken);
+        if (isWritten && Read(state) is { } former && former.Node != record.Node)
         {
             node.History.Add(node.History.Describe(OperationKinds.MoveAddress, record.Why, node.History.Now) with { Node = record.Node });
             await node.History.WriteAsync(cancellationToken);

@@ -47,7 +47,7 @@ internal sealed partial class LocalAddress(NodeContext node, IAddressHost host)
     public string? Fault => new[] { _kernelFailure, _callbackFailure }
         .FirstOrDefault(failure => failure is not null && node.Time.GetElapsedTime(failure.At) < FaultMemory)?.Message;
 
-    private string Ip => node.Config.VirtualAddress.Ip;
+    private string Ip => node.OwnSite.VirtualAddress.Ip;
 
     public void NoteClients(string holder, string[] clients)
     {

@@ -2,9 +2,9 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 
 /// <summary>The appointment of a holder. Agents pass it to each other and copy it to etcd; everywhere the later one wins.</summary>
 /// <param name="Term">One more than the term of the previous holder.</param>
-internal sealed record AddressRecord(string Node, long Term, string Why) : IKeyedRecord
+internal sealed record AddressRecord(string Node, long Term, string Why) : IJsonRecord
 {
-    public static string Key => StoreKeys.VirtualAddress;
+    public static string KeyOf(string site) => StoreKeys.VirtualAddress + (site == SiteConfig.Main ? "" : $"-{site}");
 
     /// <summary>The name decides between two concurrent appointments.</summary>
     public bool Supersedes(AddressRecord? other) =>

@@ -16,13 +16,13 @@ internal sealed class CascadeRule(ClusterConfig config, string leader, IReadOnly
         .FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == standby.UpstreamAddress)?.Name;
 
     /// <summary>
-    /// True when a node streams on this timeline or a later one, from the leader or from a node of its replicate_from. Its agent can switch
-    /// between them at any time.
+    /// True when a node streams on this timeline or a later one, from the leader or from one of its preferred upstreams. Its agent can
+    /// switch between them at any time.
     /// </summary>
     public static bool Follows(ClusterConfig config, string node, PostgresStatus server, string leader, int timeline) =>
         server is { Role: NodeRole.Standby, State: NodeState.Running } && server.Timeline >= timeline
         && UpstreamOf(config, server) is { } upstream
-        && (upstream == leader || config.Nodes.Any(n => n.Name == node && n.ReplicateFrom.Contains(upstream)));
+        && (upstream == leader || config.Nodes.Any(n => n.Name == node && config.UpstreamsOf(n, leader).Contains(upstream)));
 
     /// <summary>
     /// True when every node from <paramref name="node"/> up to the leader streams on the leader's timeline. In a ring, all nodes stream
@@ -51,10 +51,10 @@ internal sealed class CascadeRule(ClusterConfig config, string leader, IReadOnly
 
     /// <summary>
     /// The standby that a node's base backup is taken from: its own upstream, then one with clone_from, in its failure domain if
-    /// possible. Null for the leader.
+    /// possible. A remote node also uses any other node of its site. Null for the leader.
     /// </summary>
     public string? BackupSource(NodeConfig self) => self.ReplicateFrom
-        .Concat(config.Nodes.Where(n => n.CloneFrom)
+        .Concat(config.Nodes.Where(n => n.Site == self.Site && (n.CloneFrom || config.AreApart(n.Name, leader)))
             .OrderBy(n => !FailureDomain.Comparer.Equals(n.FailureDomain, self.FailureDomain)).Select(n => n.Name))
         .FirstOrDefault(name => ReachesPrimary(name, without: self.Name)
             && ServerOf(name) is { ApplyDelayMs: 0, ReplayPaused: false, ReplayLsn: { } replayed }
@@ -67,7 +67,8 @@ internal sealed class CascadeRule(ClusterConfig config, string leader, IReadOnly
         [
             .. primary.Standbys,
             .. from node in config.Nodes
-               where node.Cascades && primary.Standbys.All(s => s.Name != node.Name) && ReachesPrimary(node.Name)
+               where config.UpstreamsOf(node, leader).Count > 0 && primary.Standbys.All(s => s.Name != node.Name)
+               where ReachesPrimary(node.Name)
                let standby = ServerOf(node.Name)!
                select new ReplicationPeer(node.Name, "streaming", SyncState.Async, standby.Lsn, standby.Lsn, standby.ReplayLsn),
         ],

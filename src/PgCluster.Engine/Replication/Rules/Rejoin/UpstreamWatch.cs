@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Replication;
 
 /// <summary>
-/// Chooses the upstream of a cascading standby: the first node of nodes.replicate_from that has been usable for a while, otherwise the
+/// Chooses the upstream of a cascading standby: the first of its preferred upstreams that has been usable for a while, otherwise the
 /// leader. Reports are a probe old, so a change in either direction waits for <see cref="Settled"/>, unless the standby does not stream.
 /// </summary>
 internal sealed class UpstreamWatch(NodeConfig self, ClusterConfig config, TimeProvider time)
@@ -18,13 +18,16 @@ internal sealed class UpstreamWatch(NodeConfig self, ClusterConfig config, TimeP
     /// <summary>Called when the standby has not streamed for too long. The cause may be the connection, which no report shows.</summary>
     public void Fail() => (_failedAt, _chosen) = (_chosen is null ? _failedAt : time.GetTimestamp(), null);
 
+    /// <summary>Gives the current upstream another <see cref="Settled"/> to become usable.</summary>
+    public void Reprieve() => _tracks.Clear();
+
     /// <param name="server">The standby.</param>
     /// <param name="isSuspended">Whether a node is out of service.</param>
     public string Choose(string leader, CascadeRule cluster, PostgresStatus server, Func<string, bool> isSuspended)
     {
         var now = time.GetTimestamp();
         var current = CascadeRule.UpstreamOf(config, server);
-        string?[] candidates = [.. self.ReplicateFrom.TakeWhile(name => name != leader).Select(Judge)];
+        string?[] candidates = [.. config.UpstreamsOf(self, leader).TakeWhile(name => name != leader).Select(Judge)];
 
         // Only a standby of the primary can confirm a commit.
         var isListed = SynchronousList.Parse(cluster.Primary?.SynchronousStandbyNames ?? "").Admits(self.Name);

@@ -147,7 +147,7 @@ internal sealed class NodePreference : IComparer<RankingKey>
 }
 
 /// <summary>A node's ranking criteria. Irrelevant ones keep their default, and so are equal for all nodes.</summary>
-/// <param name="FailureDomain">Rack, zone or site; a node without one is a domain of its own.</param>
+/// <param name="FailureDomain">Rack or zone; a node without one is a domain of its own.</param>
 /// <param name="Weight">The administrator's preference; higher is taken first.</param>
 internal readonly record struct RankingKey(string Name, string FailureDomain, int Weight)
 {

@@ -239,7 +239,7 @@ internal sealed record SynchronousSituation(
 
 /// <summary>The leader's view of another node as a possible synchronous standby.</summary>
 /// <param name="Name">The node's name, which is also its application_name.</param>
-/// <param name="FailureDomain">Rack, zone or site; empty when unknown.</param>
+/// <param name="FailureDomain">Rack or zone; empty when unknown.</param>
 /// <param name="Weight">The operator's preference among equal nodes.</param>
 /// <param name="MayLead">See <see cref="NodeConfig.MayBeSynchronous"/>.</param>
 /// <param name="HealthyFor">How long it has been healthy and streaming within the lag limit; null when it is not.</param>

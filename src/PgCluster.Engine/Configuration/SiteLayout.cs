@@ -1,0 +1,54 @@
+namespace PgCluster.Engine.Configuration;
+
+/// <summary>What follows from nodes.site. The last leader's site is the active one, and the other site is remote.</summary>
+internal static class SiteLayout
+{
+    extension(ClusterConfig config)
+    {
+        public IReadOnlyList<string> SiteNames => [.. config.Nodes.Select(node => node.Site).Distinct()];
+
+        public bool HasSites => config.Nodes.Any(node => node.Site != config.Nodes[0].Site);
+
+        /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, with the valid names.</exception>
+        public string SiteNamed(string typed) => config.SiteNames.FirstOrDefault(site => site == SiteConfig.Normalize(typed))
+            ?? throw new PgClusterException(
+                Reason.InvalidArgument, $"no site is named {typed}; the sites are {string.Join(", ", config.SiteNames)}");
+
+        /// <summary>Null for an unknown node.</summary>
+        public string? SiteOf(string? node) => config.Nodes.FirstOrDefault(one => one.Name == node)?.Site;
+
+        /// <summary>Empty for a separate pooler that names no site.</summary>
+        public string SiteOf(PoolerConfig pooler) => config.SiteOf(pooler.Node) ?? pooler.Site;
+
+        /// <summary>Empty for a host at a third place, or an unknown one.</summary>
+        public string SiteOfHost(string? address) => config.Nodes.FirstOrDefault(node => node.Host == address)?.Site
+            ?? config.Witnesses.FirstOrDefault(witness => witness.Host == address)?.Site
+            ?? config.Poolers.FirstOrDefault(pooler => pooler.Host == address)?.Site ?? "";
+
+        /// <summary>True for two known nodes at different sites.</summary>
+        public bool AreApart(string? node, string? other) => (config.SiteOf(node), config.SiteOf(other)) is ({ } a, { } b) && a != b;
+
+        /// <summary>The cluster as if it had only this site, for the rules that must not depend on the link.</summary>
+        public ClusterConfig AtSite(string site) => !config.HasSites && config.Sites.Count == 0 ? config : config with
+        {
+            Nodes = [.. config.Nodes.Where(node => node.Site == site)],
+            Poolers = [.. config.Poolers.Where(pooler => config.SiteOf(pooler) is var own && (own == site || own.Length == 0))],
+            Sites = [],
+            VirtualAddress = config.Sites.FirstOrDefault(one => one.Name == site) is { } options
+                ? config.VirtualAddress with { Ip = options.VirtualAddress }
+                : site == SiteConfig.Main ? config.VirtualAddress : new(),
+        };
+
+        /// <summary>
+        /// The nodes that a standby prefers to the leader as its upstream. At the remote site, all agents put the nodes in the same order,
+        /// and each node streams from an earlier one. Only the first healthy node then uses the link.
+        /// </summary>
+        public IReadOnlyList<string> UpstreamsOf(NodeConfig node, string? leader) => !config.AreApart(node.Name, leader)
+            ? node.ReplicateFrom
+            : [
+                .. node.ReplicateFrom.Union(config.Nodes.Where(other => other.Site == node.Site && !other.Cascades)
+                    .OrderBy(other => other.NoFailover).ThenByDescending(other => other.Weight)
+                    .ThenBy(other => other.Name, StringComparer.Ordinal).Select(other => other.Name).TakeWhile(name => name != node.Name)),
+            ];
+    }
+}

@@ -1,0 +1,62 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Sites;
+
+/// <summary>Checks that the remote site receives the WAL, and could replace the active one.</summary>
+internal static class SiteCheckup
+{
+    public const string Quorum = "SiteQuorum";
+
+    public static IEnumerable<PreflightCheck> Run(CheckupFacts facts) =>
+    [
+        .. facts.Config.HasSites ? CheckQuorum(facts).Prepend(CheckLink(facts.View)).OfType<PreflightCheck>() : [],
+        .. from node in facts.View.Nodes
+           let known = node.Report?.Site?.Name ?? SiteConfig.Main
+           where node.Report is not null && (known != node.Node.Site || (facts.Config.HasSites && node.Report.Site is null))
+           select new PreflightCheck(
+               "NodeSite", CheckStatus.Failed, $"the agent of {node.Name} does not know that it is at the site {node.Node.Site}",
+               "run Update-PgCluster, so that all agents have this version and configuration", Reason.InvalidConfiguration),
+        .. facts.Config.Sites.Select(site => site.Name).Concat(facts.Config.Witnesses.Select(witness => witness.Site))
+            .Concat(facts.Config.Poolers.Select(pooler => pooler.Site)).Except([.. facts.Config.SiteNames, ""])
+            .Select(site => new PreflightCheck(
+                "NodeSite", CheckStatus.Warning, $"the configuration names the site {site}, which has no node", "check its spelling")),
+    ];
+
+    /// <summary>Null without a remote site.</summary>
+    public static PreflightCheck? CheckLink(ClusterView view)
+    {
+        var (site, nodes) = (view.RemoteSite, view.Nodes.ToLookup(node => node.Node.IsRemote));
+        var remedy = $"check the link between the sites, and the hosts at {site}; they catch up automatically";
+        return view.Primary?.Report?.Site?.Link switch
+        {
+            _ when site is null => null,
+            _ when !nodes[false].Any(node => node.Answers) => Failed(
+                nodes[false], $"no agent of the active site {view.ActiveSite} responds",
+                $"if that site is lost, run Invoke-PgFailover -Site {site} -Force -AllowDataLoss"),
+            null => new("Site", CheckStatus.Warning, $"no leader reports the lag of the site {site}", "check the primary first"),
+            { IsReceiving: false } link => Failed(nodes[true], link.ToString(), remedy),
+            var link when !nodes[true].Any(node => node.Answers) =>
+                Failed(nodes[true], $"no agent of the site {site} responds, and it is {link.DescribeLag()}", remedy),
+            var link => new("Site", CheckStatus.Passed, link.ToString()),
+        };
+
+        static PreflightCheck Failed(IEnumerable<NodeObservation> affected, string evidence, string remedy) =>
+            new("Site", CheckStatus.Failed, evidence, remedy, Reason.AgentUnreachable) { Objects = [.. affected.Select(n => n.Name)] };
+    }
+
+    private static IEnumerable<PreflightCheck> CheckQuorum(CheckupFacts facts)
+    {
+        // HostLoss reports unknown members. A playground has one machine.
+        if (facts.StoreMembers is not [_, ..] members || facts.Config.Nodes.All(node => HostPort.IsLoopback(node.Host)))
+        {
+            yield break;
+        }
+
+        var critical = facts.Config.SiteNames
+            .Where(site => members.Count(member => facts.Config.SiteOfHost(member.Host) == site) * 2 >= members.Count).ToList();
+        yield return critical.Count == 0
+            ? new(Quorum, CheckStatus.Passed, "each site has less than half of the members of etcd on its hosts")
+            : new(Quorum, CheckStatus.Warning, $"the loss of the site {string.Join(" or ", critical)} would end the quorum of etcd",
+                "add a witness at a third place with Add-PgClusterNode -Install -Witness; if there is one, run Repair-PgCluster");
+    }
+}

@@ -1,0 +1,38 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Sites;
+
+/// <summary>Decides whether a node may join a site.</summary>
+internal static class SiteMemberChecks
+{
+    public static IEnumerable<PreflightCheck> Add(ClusterView view, AddNodeRequest request) => request switch
+    {
+        { Relocates: true } => [],
+        { Site: { } site } => Agents(view, SiteConfig.Normalize(site)),
+        _ when view.Nodes.All(node => node.Node.Site == SiteConfig.Main) => [],
+        _ => [Refusal($"the site of {request.Name} is not specified",
+            $"add -Site {string.Join(" or -Site ", view.Nodes.Select(node => node.Node.Site).Distinct())}")],
+    };
+
+    public static IEnumerable<PreflightCheck> Set(ClusterView view, ClusterConfig config, NodeConfig node, string site) => site switch
+    {
+        _ when site == node.Site => [],
+        _ when view.Primary is null || view.Primary.Name == node.Name =>
+            [Refusal("only a standby of a running primary can change its site", "run Invoke-PgFailover first")],
+        _ when config.VirtualAddress.IsEnabled || config.Sites.Count > 0 =>
+            [Refusal($"the certificate of {node.Name} depends on its site's virtual address", "remove the node, and add it with -Site")],
+        _ => Agents(view, site),
+    };
+
+    /// <summary>An older agent would elect a remote node, and let commits wait for it. A silent agent may be one.</summary>
+    private static IEnumerable<PreflightCheck> Agents(ClusterView view, string site) =>
+        from node in view.Nodes
+        where node.Report?.Site is null && view.Nodes.All(other => other.Node.Site != site)
+        select new PreflightCheck(
+            "AgentVersions", CheckStatus.Failed,
+            $"the agent of {node.Name} {(node.Answers ? "is" : "does not respond, and may be")} too old for a second site",
+            node.Answers ? "upgrade it with Update-PgCluster" : "start that agent", Reason.NotSupportedHere);
+
+    private static PreflightCheck Refusal(string evidence, string remedy) =>
+        new("NodeSite", CheckStatus.Failed, evidence, remedy, Reason.InvalidArgument);
+}

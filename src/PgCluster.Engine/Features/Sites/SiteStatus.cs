@@ -1,0 +1,18 @@
+using static System.FormattableString;
+
+namespace PgCluster.Engine.Features.Sites;
+
+/// <param name="Name">The node's site in its agent's configuration.</param>
+/// <param name="Link">Null except on the leader of a cluster with two sites.</param>
+internal sealed record SiteStatus(string Name, bool IsRemote, SiteLink? Link);
+
+/// <summary>The replication to the remote site, as the leader sees it.</summary>
+/// <param name="LagBytes">The WAL that no remote node has confirmed; null if the primary has neither a sender nor a slot for one.</param>
+/// <param name="LagSeconds">For how long this leader's agent has known the oldest part of that WAL.</param>
+internal sealed record SiteLink(string Site, bool IsReceiving, long? LagBytes, double LagSeconds)
+{
+    public string DescribeLag() =>
+        Invariant($"{(object?)LagBytes ?? "an unknown number of"} bytes and {(IsReceiving ? "" : "at least ")}{LagSeconds:0.#} s behind");
+
+    public override string ToString() => $"the site {Site} receives {(IsReceiving ? "" : "no ")}WAL, and is {DescribeLag()}";
+}

@@ -1,0 +1,63 @@
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Sites;
+using PgCluster.Engine.Managers.Native;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Tests.Unit.Sites;
+
+public sealed class SiteCheckTests
+{
+    private static readonly AddNodeRequest Addition = new() { Name = "new", Host = "", DataDirectory = "", Agent = "", Http = "" };
+
+    [Fact]
+    public void A_second_site_is_refused_while_an_agent_may_not_know_sites()
+    {
+        var view = ViewOf(Node("a1"), Node("a2") with { Report = Node("a2").Report! with { Site = null } }, Silent("a3"));
+
+        Assert.Equal(
+            ["the agent of a2 is too old for a second site", "the agent of a3 does not respond, and may be too old for a second site"],
+            SiteMemberChecks.Add(view, Addition with { Site = "b" }).Select(check => check.Evidence));
+        Assert.Empty(SiteMemberChecks.Add(view, Addition));
+    }
+
+    [Fact]
+    public void A_new_node_must_name_one_of_two_sites() =>
+        Assert.Equal("add -Site main or -Site b", Assert.Single(SiteMemberChecks.Add(ViewOf(Node("a1"), Node("b1")), Addition)).Remedy);
+
+    [Theory]
+    [InlineData(SynchronousMode.Protection, CheckStatus.Failed)]
+    [InlineData(SynchronousMode.Availability, CheckStatus.Warning)]
+    [InlineData(SynchronousMode.Performance, CheckStatus.Passed)]
+    public void A_move_counts_only_the_running_standbys_of_its_site(SynchronousMode mode, CheckStatus status)
+    {
+        var view = ViewOf(Node("a1"), Node("a2"), Node("b1"), Silent("b2")) with { SynchronousMode = mode };
+
+        Assert.Equal(status, Assert.Single(SiteMoveChecks.Run(view, new() { Site = "b" }, "b1", forced: false)).Status);
+    }
+
+    [Fact]
+    public void A_lost_site_explains_only_its_own_nodes()
+    {
+        var silence = new PreflightCheck("AgentAnswers", CheckStatus.Failed, "");
+
+        var checks = RootCauses.Arrange(
+            [silence with { Node = "a1" }, silence with { Node = "b2" }, SiteCheckup.CheckLink(ViewOf(Silent("a1"), Node("b1")))!]);
+
+        Assert.Equal([(null, null), ("a1", "Site"), ("b2", null)], checks.Select(check => (check.Node, check.CausedBy)));
+    }
+
+    private static ClusterView ViewOf(params NodeObservation[] nodes) =>
+        new() { Cluster = "shop", Manager = NativeManager.Instance, Store = new(true, 0, []), Nodes = nodes, Poolers = [] };
+
+    private static NodeObservation Silent(string name) => new(Node(name).Node with { State = NodeState.Unreachable }, null);
+
+    private static NodeObservation Node(string name)
+    {
+        var (site, server) = (name[0] == 'a' ? "main" : "b", new PostgresStatus { State = NodeState.Running });
+        var node = new ClusterNode { Cluster = "shop", Name = name, Host = name, Port = 5432, Site = site, IsRemote = site == "b" };
+        return new(node with { State = server.State }, server)
+        {
+            Report = new(name, server, "", default) { Site = new(site, node.IsRemote, null) },
+        };
+    }
+}
