@@ -39,7 +39,7 @@ internal sealed class LocalPostgresServer : IPostgresServer
         var archive = new ServerArchive(server, db, restore, unreplayed);
         var leftovers = new ServerLeftovers(server, tracker);
         var managed = new ManagedFileWriter(server);
-        var process = _process = new PostmasterProcess(server, tracker, db, settings, archive, leftovers, managed);
+        var process = _process = new PostmasterProcess(server, tracker, db, settings, archive, restore, leftovers, managed);
         var restart = new StandbyRestart(server, db, settings, restore, process);
         var obstacles = new BaseBackupObstacles(server);
         var probe = _probe = new ServerStatusReader(server, tracker, db, archive, restart, obstacles, unreplayed);

@@ -55,6 +55,24 @@ public sealed class RestoreCommandTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
+    public async Task A_crashed_standby_with_diverged_WAL_does_not_adopt_the_timeline_of_the_archive()
+    {
+        await _lab.StartAsync("", "pg01", "pg02", "pg03");
+        var archive = Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal");
+        await _lab["pg03"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = $"cp {archive}/%f %p" }, Token);
+        await _lab.DivergeAsync("pg03");
+        await _lab["pg03"].Process.KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
+
+        await _lab["pg03"].Process.StartAsync(Token);
+
+        Assert.False(File.Exists(Path.Combine(_lab.Options("pg03").DataDirectory, "pg_wal", "00000002.history")));
+        var situation = await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token);
+        Assert.Equal(1, situation.Node.History.Timeline);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
     public async Task A_former_primary_streams_without_asking_the_archive()
     {
         await _lab.StartAsync("", "pg01", "pg02");

@@ -13,7 +13,7 @@ namespace PgCluster.Adapters.Postgres;
 /// </summary>
 internal sealed class PostmasterProcess(
     ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings, ServerArchive archive,
-    ServerLeftovers leftovers, ManagedFileWriter managed) : IServerProcess
+    RestoreCommandOverride restore, ServerLeftovers leftovers, ManagedFileWriter managed) : IServerProcess
 {
     // A former primary must not replay the WAL of another timeline before the agent has compared it with its own.
     private static readonly string[] WithoutUpstream =
@@ -53,6 +53,13 @@ internal sealed class PostmasterProcess(
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         var began = server.Time.GetTimestamp();
+        if (await IsCrashedStandbyAsync(cancellationToken))
+        {
+            // It would adopt the archive's latest timeline, and still replay its own WAL past the point where that timeline begins.
+            // It could then never stream, although it reports the primary's timeline.
+            await restore.SuspendForStartAsync(cancellationToken);
+        }
+
         var (postmaster, isNew) = await FindOrSpawnAsync(null, cancellationToken);
         try
         {
@@ -198,6 +205,11 @@ internal sealed class PostmasterProcess(
                 : Task.Delay(TimeSpan.FromMilliseconds(100), server.Time, cancellationToken));
         }
     }
+
+    private async Task<bool> IsCrashedStandbyAsync(CancellationToken cancellationToken) =>
+        tracker.Find() is null && server.IsStandbyOnDisk() && !File.Exists(server.InData("backup_label"))
+        && ControlFile.IsIn(server.Options.DataDirectory)
+        && (await server.ReadControlAsync(cancellationToken)).State == ControlState.InArchiveRecovery;
 
     private async Task<ProcessIdentity> Spawn_NeedsGateAsync(
         string[]? fallback, bool readOnly, string[] limits, CancellationToken cancellationToken)
