@@ -20,6 +20,7 @@ sealed class PesterSuite(Repository repository, TestSelection selection, string?
         {
             Sources = [$"tests/Pester/{Path.GetFileName(file)}"],
             Resource = TestAreas.ResourceOf(name),
+            IsAlone = area == TestAreas.Sites,
             NeedsAgent = !TestAreas.IsWithoutAgent(file),
             ShowsOutput = selection.IsOnlyTour,
         };

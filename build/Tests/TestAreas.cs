@@ -10,11 +10,14 @@ static class TestAreas
     public const string Simulation = "Simulation";
     public const string Tour = "Tour";
 
+    /// <summary>Its six hosts load the machine like two clusters.</summary>
+    public const string Sites = "Sites";
+
     /// <summary>The areas that install the Debian package on the test hosts.</summary>
     public static readonly string[] OnHosts =
     [
         "Install", "Hosts", "ExistingHosts", "Ageing", "HostUpgrade", "Disasters", "InterruptedHosts", "InterruptedUpdates", "Privileges",
-        "HostMajorUpgrade", "AdoptedMajorUpgrade", "HostApplications", "HostTogether", "VirtualAddress", "Sites",
+        "HostMajorUpgrade", "AdoptedMajorUpgrade", "HostApplications", "HostTogether", "VirtualAddress", Sites,
     ];
 
     public static readonly string[] MajorUpgrades = ["MajorUpgrade", "UpgradeRollbacks", "InterruptedUpgrades", "UpgradeOutages"];

@@ -22,7 +22,7 @@ sealed record TestPart(string Name, params string[] Areas)
         new("host-together", "HostTogether"),
         new("hosts", "Hosts"),
         new("virtual-address", "VirtualAddress"),
-        new("sites", "Sites"),
+        new("sites", TestAreas.Sites),
         new("fencing", "Dependencies", "Fencing"),
         new("ageing", "Ageing"),
         new("backups", "Backups"),

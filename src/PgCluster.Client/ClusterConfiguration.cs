@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Sites;
 using PgCluster.Adapters.Toml;
 
 namespace PgCluster.Client;
@@ -27,6 +28,9 @@ internal static class ClusterConfiguration
 
     /// <summary>The effective configuration: flag, then environment, then file, then default.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
-    internal static LoadedConfig Load(string? configFile, IReadOnlyDictionary<string, string>? overrides) =>
-        ConfigLoader.Load(configFile ?? Environment.GetEnvironmentVariable(FileVariable), null, overrides);
+    internal static LoadedConfig Load(string? configFile, IReadOnlyDictionary<string, string>? overrides)
+    {
+        var loaded = ConfigLoader.Load(configFile ?? Environment.GetEnvironmentVariable(FileVariable), null, overrides);
+        return loaded.Config.HasSites ? loaded with { Config = new SiteFiles(loaded.Config.Name).Apply(loaded.Config) } : loaded;
+    }
 }

@@ -7,6 +7,7 @@ using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Features.VirtualAddress;
 
 namespace PgCluster.Engine;
@@ -42,6 +43,8 @@ namespace PgCluster.Engine;
 [JsonSerializable(typeof(ProxyReport))]
 [JsonSerializable(typeof(AddressRecord))]
 [JsonSerializable(typeof(AddressMessage))]
+[JsonSerializable(typeof(StoreLocation))]
+[JsonSerializable(typeof(StoreCopy))]
 [JsonSerializable(typeof(Redirect))]
 [JsonSerializable(typeof(ClusterSuspension))]
 [JsonSerializable(typeof(NodeSuspension))]

@@ -15,6 +15,6 @@ internal static class FeatureList
     public static IReadOnlyList<Feature> All { get; } =
     [
         new ArchiveFeature(), new MajorUpgradeFeature(), new BackupsFeature(), new SettingsFeature(), new SwitchoverFeature(),
-        new VirtualAddressFeature(), new SitesFeature(),
+        new VirtualAddressFeature(), new SitesFeature(), new SiteStoreFeature(),
     ];
 }

@@ -44,6 +44,7 @@ internal static class OperationKinds
     public const string NewCredentials = "new-credentials";
     public const string ExportCredential = "export-credential";
     public const string RepairStore = "repair-etcd";
+    public const string ReplaceSite = "replace-site";
     public const string Uninstall = "uninstall";
     public const string HostSetup = "host-setup";
     public const string DatabaseMove = "switchover";

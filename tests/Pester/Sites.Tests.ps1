@@ -15,8 +15,7 @@ Describe 'A second site with a witness' -Tag Cluster -Skip:(-not (Test-Bed)) {
         $run.History -match '^takeover ' | Should -BeNullOrEmpty
     }
 
-    It 'asks for a witness, and then spreads etcd' {
-        $seen.WithoutWitness -match '^SiteQuorum Warning: the loss of the site main' | Should -HaveCount 1
+    It 'spreads etcd' {
         $seen.Members | Should -Be 'pg01', 'pg02', 'pg04', 'pg05', 'pg06'
         $seen.Drift | Should -BeNullOrEmpty
     }
@@ -55,5 +54,81 @@ Describe 'A second site with a witness' -Tag Cluster -Skip:(-not (Test-Bed)) {
         $seen.Return.History -match 'base backup' | Should -BeNullOrEmpty
         $seen.Kept | Should -Be 1
         $seen.LostWrites | Sort-Object | Should -Be 2, 3
+    }
+}
+
+Describe 'A second site without a witness' -Tag Cluster, Soak -Skip:(-not (Test-Bed)) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $seen = Invoke-Scenario TwoPlaces
+    }
+
+    It 'causes no client error, lost commit or automatic failover in the phase <_>' -ForEach 'Moves', 'Return' {
+        $run = $seen.$_
+        $run.Clients.Errors | Should -BeNullOrEmpty -Because ($run.History -join "`n")
+        $run.Clients.Lost | Select-Object -Unique | Should -Be 0
+        $run.History -match '^takeover ' | Should -BeNullOrEmpty
+    }
+
+    It 'keeps etcd at the active site' {
+        $seen.Added.Members | Should -Be 'pg01', 'pg02', 'pg03'
+        $seen.Added.Problems | Should -BeNullOrEmpty
+        $seen.Members | Should -Be 'failover: pg04 pg05 pg06', ': pg04 pg05 pg06', 'failover: pg01 pg02 pg03'
+        $seen.Drift | Should -BeNullOrEmpty
+    }
+
+    It 'replaces a lost site with its settings and history' {
+        $seen.Lost.Remedy | Should -Match 'Invoke-PgFailover -Site b -Force -AllowDataLoss'
+        $seen.Lost.Refusal | Should -Match 'AllowDataLoss'
+        $seen.Forced | Should -Match '^replace-site Succeeded'
+        $seen.Kept.Orders | Should -Be 1
+        $seen.Kept.Settings | Should -Be '1min'
+        $seen.Kept.History | Should -Contain 'create-hosts'
+    }
+
+    It 'keeps the returning site from writing, rewinds it, and finds exactly the missing rows' {
+        $seen.WritableWithoutLink | Should -BeNullOrEmpty
+        $seen.Return.History -match 'base backup' | Should -BeNullOrEmpty
+        $seen.LostWrites | Sort-Object | Should -Be 2, 3
+        $seen.Updated | Should -BeNullOrEmpty
+    }
+
+    It 'stops a site that has run behind a cut link when the link returns' {
+        $seen.Running | Should -Be 'Succeeded'
+        $seen.BehindCut | Should -HaveCount 1
+        $seen.Rewound -join "`n" | Should -Match "$($seen.BehindCut): "
+    }
+
+    It 'starts after a power cut only when it reaches the other site' {
+        $seen.Waiting.Writable | Should -BeNullOrEmpty
+        $seen.Waiting.Remedy | Should -Match 'Invoke-PgFailover -Force'
+        $seen.Resumed | Should -Be 'main'
+    }
+}
+
+Describe 'A single server' -Tag Cluster, Soak -Skip:(-not (Test-Bed)) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $seen = Invoke-Scenario SingleServer
+    }
+
+    It 'is adopted without a restart, as a site of its own' {
+        $seen.KeptServer | Should -BeTrue
+        $seen.WithoutSite | Should -Match '-Site main'
+    }
+
+    It 'causes no client error or lost commit in the phase <_>' -ForEach 'Addition', 'Move' {
+        $seen.$_.Clients.Errors | Should -BeNullOrEmpty -Because ($seen.$_.History -join "`n")
+        $seen.$_.Clients.Lost | Select-Object -Unique | Should -Be 0
+    }
+
+    It 'leaves an ordinary cluster on the new hosts' {
+        $seen.Nodes | Should -Be 'pg02', 'pg03', 'pg04'
+        $seen.Members | Should -Be 'pg02', 'pg03', 'pg04'
+        $seen.Synchronous | Should -HaveCount 2
+        $seen.Problems -match ' Failed: ' | Should -BeNullOrEmpty
+        $seen.Drift | Should -BeNullOrEmpty
     }
 }

@@ -36,6 +36,9 @@ internal sealed class EtcdKeyspace(string prefix)
     /// <summary>A key of etcd without the namespace.</summary>
     public string FromWire(ByteString key) => System.Text.Encoding.UTF8.GetString(key.Span[_prefixBytes..]);
 
+    public StoreEntry EntryOf(Mvccpb.KeyValue kv) =>
+        new(FromWire(kv.Key), kv.Value.ToStringUtf8(), kv.CreateRevision, kv.ModRevision, kv.Version) { IsLeased = kv.Lease != 0 };
+
     // UTF-8 has no byte 0xFF, so the last one can always be raised.
     private static ByteString EndOf(ByteString first) => ByteString.CopyFrom([.. first.Span[..^1], (byte)(first.Span[^1] + 1)]);
 }

@@ -255,8 +255,7 @@ internal sealed class EtcdStore : IClusterStore
             ? new(Client.Keys.FromWire(owner.Key), owner.CreateRevision, LockHolder.FromJson(owner.Value.ToStringUtf8()))
             : null;
 
-    private StoreEntry ToEntry(KeyValue kv) =>
-        new(Client.Keys.FromWire(kv.Key), kv.Value.ToStringUtf8(), kv.CreateRevision, kv.ModRevision, kv.Version);
+    private StoreEntry ToEntry(KeyValue kv) => Client.Keys.EntryOf(kv);
 
     private Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellationToken)
     {

@@ -58,10 +58,9 @@ internal sealed class WatchCursor(EtcdKeyspace keys, long firstRevision)
                 continue;
             }
 
-            var key = keys.FromWire(kv.Key);
             events.Add(change.Type == Event.Types.EventType.Delete
-                ? new StoreEvent.Delete(key, kv.ModRevision)
-                : new StoreEvent.Put(new StoreEntry(key, kv.Value.ToStringUtf8(), kv.CreateRevision, kv.ModRevision, kv.Version)));
+                ? new StoreEvent.Delete(keys.FromWire(kv.Key), kv.ModRevision)
+                : new StoreEvent.Put(keys.EntryOf(kv)));
         }
 
         // Only after all of them: several events of one transaction share a revision.

@@ -11,6 +11,7 @@ using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Managers.Native;
 using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
@@ -22,7 +23,8 @@ namespace PgCluster.Agent.Hosting;
 /// node is not a member, it waits and does not touch the server.
 /// </summary>
 internal sealed partial class NativeNodeHost(
-    LoadedConfig loaded, string nodeName, EtcdStore store, NodeParts parts, TimeProvider time, ILoggerFactory logs) : INodeHost
+    LoadedConfig loaded, string nodeName, EtcdStore store, NodeParts parts, ISiteHost site, TimeProvider time, ILoggerFactory logs)
+    : INodeHost
 {
     public Task PrepareAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
@@ -87,6 +89,7 @@ internal sealed partial class NativeNodeHost(
             parts.Guard,
             time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName,
             RoleHookProgram.Of(config.Roles, time), parts.Work);
+        SiteStoreFeature.Attach(node, site);
         var cluster = new ClusterScope(store, services.Peers, config, time, NativeManager.Instance);
         var handover = new DrainOnStop(self.Name, cluster, logs.CreateLogger<DrainOnStop>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());

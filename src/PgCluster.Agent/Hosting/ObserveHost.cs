@@ -3,6 +3,7 @@ using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Services;
+using PgCluster.Agent.Sites;
 using PgCluster.Client;
 using PgCluster.Engine.Health;
 
@@ -34,6 +35,7 @@ internal static class ObserveHost
         await using var store = new EtcdStore(StoreOptions.From(loaded.Config), time, logs.CreateLogger<EtcdStore>());
         await using var handoff = await DaemonHandoff.StartAsync(
             loaded.Config, $"observe-{name}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
+        _ = new SiteHost(loaded.Config, signals, time, logs).FollowAsync();
         while (!signals.Token.IsCancellationRequested)
         {
             var attempt = handoff.Next;

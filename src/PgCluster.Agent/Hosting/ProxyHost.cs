@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Agent.Services;
+using PgCluster.Agent.Sites;
 using PgCluster.Client;
 using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Node;
@@ -33,6 +34,7 @@ internal static partial class ProxyHost
         {
             await using var handoff = await DaemonHandoff.StartAsync(
                 config, $"proxy-{poolerName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
+            _ = new SiteHost(config, signals, time, logs).FollowAsync();
             while (!signals.Token.IsCancellationRequested)
             {
                 var attempt = handoff.Next;

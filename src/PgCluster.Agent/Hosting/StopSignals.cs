@@ -23,6 +23,9 @@ internal sealed class StopSignals : IDisposable
     /// <summary>Cancelled by the first signal.</summary>
     public CancellationToken Token => _stop.Token;
 
+    /// <summary>Requests a clean stop, as a signal does.</summary>
+    public void Stop() => _ = _stop.CancelAsync();
+
     public void Dispose()
     {
         foreach (var registration in _registrations)

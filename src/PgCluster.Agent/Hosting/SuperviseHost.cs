@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Agent.Pacemaker;
 using PgCluster.Agent.Services;
+using PgCluster.Agent.Sites;
 using PgCluster.Client;
 
 namespace PgCluster.Agent.Hosting;
@@ -20,7 +21,8 @@ internal static class SuperviseHost
         await using var parts = new NodeParts(time, logs);
         INodeHost host = loaded.Config.Manager switch
         {
-            ClusterManager.Native => new NativeNodeHost(loaded, nodeName, store, parts, time, logs),
+            ClusterManager.Native =>
+                new NativeNodeHost(loaded, nodeName, store, parts, new SiteHost(loaded.Config, signals, time, logs), time, logs),
             ClusterManager.Pacemaker => new PacemakerNodeHost(loaded, nodeName, store, parts, time, logs),
             var other => throw other.Unsupported("pgcluster supervise", nodeName),
         };

@@ -184,7 +184,11 @@ internal static class ConfigRules
 
         // The primary may be one of them.
         var others = config.Nodes.Where(node => node.MayBeSynchronous).CountBy(node => node.Site).DefaultIfEmpty().Max(s => s.Value) - 1;
-        if (synchronous.Mode != SynchronousMode.Performance && config.Nodes.Count > 0 && synchronous.Standbys > others)
+
+        // An adopted single server is a site of one node, until the site main has its standbys.
+        var awaitsNodes = synchronous.Mode == SynchronousMode.Availability && config.Nodes.Count == config.SiteNames.Count
+            && config.SiteNames.Contains(SiteConfig.Origin);
+        if (synchronous.Mode != SynchronousMode.Performance && config.Nodes.Count > 0 && synchronous.Standbys > others && !awaitsNodes)
         {
             yield return new(
                 ["synchronous.standbys", "synchronous.mode"],

@@ -6,6 +6,9 @@ internal sealed record EtcdConfig
     /// <summary>Base addresses of the members, http or https, without a slash at the end.</summary>
     public ConfigList<string> Endpoints { get; init; } = ["http://127.0.0.1:2379"];
 
+    /// <summary>Rises whenever the other site builds a new etcd. The etcd with the highest epoch is the cluster's.</summary>
+    public int Epoch { get; init; } = 1;
+
     /// <summary>
     /// The prefix of every key, without a trailing slash; empty for none. Loading defaults it to <see cref="DefaultNamespace"/>.
     /// </summary>

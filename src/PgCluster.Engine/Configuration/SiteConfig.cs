@@ -6,6 +6,9 @@ internal sealed record SiteConfig(string Name, string VirtualAddress)
     /// <summary>The site of a node that names none.</summary>
     public const string Main = "main";
 
+    /// <summary>The site of a single server that was adopted in order to move it to new hosts.</summary>
+    public const string Origin = "origin";
+
     public static readonly ConfigKind<string> NameKind = KindOf(mayBeEmpty: false);
 
     public static readonly ConfigKind<string> OptionalNameKind = KindOf(mayBeEmpty: true);

@@ -9,6 +9,14 @@ internal static class SiteLayout
 
         public bool HasSites => config.Nodes.Any(node => node.Site != config.Nodes[0].Site);
 
+        /// <summary>The site that has a quorum of etcd. Null for one site, one machine, or a witness at a third place.</summary>
+        public string? StoreSite => !config.HasSites ? null : config.SiteNames.FirstOrDefault(site => config.Etcd.Endpoints
+            .Select(url => new Uri(url).DnsSafeHost).Count(host => !HostPort.IsLoopback(host) && config.SiteOfHost(host) == site) * 2
+            > config.Etcd.Endpoints.Count);
+
+        /// <summary>The nodes outside <c>StoreSite</c>. They keep a copy of etcd, from which their site can build a new one.</summary>
+        public IReadOnlyList<NodeConfig> ReserveNodes => config.StoreSite is { } site ? [.. config.Nodes.Where(n => n.Site != site)] : [];
+
         /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, with the valid names.</exception>
         public string SiteNamed(string typed) => config.SiteNames.FirstOrDefault(site => site == SiteConfig.Normalize(typed))
             ?? throw new PgClusterException(

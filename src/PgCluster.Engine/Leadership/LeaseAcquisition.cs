@@ -14,7 +14,7 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
         node.Promises.Observe(state);
         string? replacedPrimary = null;
         await node.EachDutyAsync(async duty => replacedPrimary ??= await duty.FindReplacedPrimaryAsync(state, cancellationToken));
-        var admission = new LeaseAdmission(request, new()
+        var facts = new AgentFacts
         {
             ReplacedPrimary = replacedPrimary,
             WatchdogFault = await node.Guard.FindFaultAsync(node.Lease.Enforced ? request.Server.PostmasterPid : 0, cancellationToken),
@@ -22,9 +22,13 @@ internal sealed partial class LeaseAcquisition(NodeContext node, NodeStepDown st
             ExpiredHeartbeat = state.Leader is { } leader
                 && node.Silence.UntilExpired(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero ? state.Heartbeat : null,
             RecordsAreOutdated = node.Records.IsOutdated,
-            RemoteSite = node.Config.AreApart(node.Self.Name, state.LastLeader?.Node) ? node.Self.Site : null,
             IsPromised = node.Promises.IsPromised,
-        });
+            Site = node.Self.Site,
+            IsRemote = node.Config.AreApart(node.Self.Name, state.LastLeader?.Node),
+            SilentSite = null,
+            IsStoreReplaced = false,
+        };
+        var admission = new LeaseAdmission(request, node.Duties.Aggregate(facts, (known, duty) => duty.AddTo(known)));
         if (admission is { Refusal: { } refusal, AwaitsFindings: false })
         {
             node.LogOnce(LogRefused, refusal.Message);

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Leadership;
+
 namespace PgCluster.Engine.Node;
 
 /// <summary>
@@ -40,7 +42,7 @@ internal abstract class NodeDuty
     public virtual Task PrepareReinitializationAsync(IDataReplacement replacement, CancellationToken cancellationToken) =>
         Task.CompletedTask;
 
-    /// <inheritdoc cref="Engine.Leadership.AgentFacts.ReplacedPrimary"/>
+    /// <inheritdoc cref="AgentFacts.ReplacedPrimary"/>
     public virtual Task<string?> FindReplacedPrimaryAsync(ClusterState state, CancellationToken cancellationToken) =>
         Task.FromResult<string?>(null);
 
@@ -48,6 +50,8 @@ internal abstract class NodeDuty
     public virtual Task LeaveAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public virtual NodeReport AddTo(NodeReport report) => report;
+
+    public virtual AgentFacts AddTo(AgentFacts facts) => facts;
 
     public virtual NodeMemory AddTo(NodeMemory memory) => memory;
 

@@ -87,6 +87,8 @@ internal sealed class ClusterObserver(ClusterScope cluster)
             SynchronousStandbys = _config.Synchronous.Standbys,
             ExternalSlots = [.. _config.Rejoin.ExternalSlots],
             Store = await health,
+            StoreEpoch = _config.Etcd.Epoch,
+            StoreSite = _config.StoreSite,
             Nodes = await nodes,
             Poolers = await poolers,
         };

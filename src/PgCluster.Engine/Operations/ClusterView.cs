@@ -21,6 +21,12 @@ internal sealed record ClusterView
     /// <summary>The health of etcd.</summary>
     public required StoreHealth Store { get; init; }
 
+    /// <summary>etcd.epoch in the caller's configuration.</summary>
+    public int StoreEpoch { get; init; } = 1;
+
+    /// <summary>The site that has a quorum of etcd in the caller's configuration; null if none has.</summary>
+    public string? StoreSite { get; init; }
+
     /// <summary>The primary's address in etcd, with its revisions; null when none is published.</summary>
     public StoreEntry? PublishedPrimary { get; init; }
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace PgCluster.Engine.Store;
 
@@ -8,7 +9,12 @@ namespace PgCluster.Engine.Store;
 /// <param name="CreateRevision">Revision of its creation.</param>
 /// <param name="ModRevision">Revision of its last write.</param>
 /// <param name="Version">Writes since its creation, from 1.</param>
-internal sealed record StoreEntry(string Key, string Value, long CreateRevision, long ModRevision, long Version);
+internal sealed record StoreEntry(string Key, string Value, long CreateRevision, long ModRevision, long Version)
+{
+    /// <summary>True if the key disappears with its writer's lease.</summary>
+    [JsonIgnore]
+    public bool IsLeased { get; init; }
+}
 
 /// <summary>Keys read at one revision.</summary>
 /// <param name="Entries">Ordered by key.</param>

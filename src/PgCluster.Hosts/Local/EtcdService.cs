@@ -121,7 +121,8 @@ internal sealed class EtcdService(HostPlan plan)
         await plan.Systemd.ChangeAsync(["stop", Unit], cancellationToken);
         await KeepDataAsync("mv", cancellationToken);
         var settings = EtcdSettings.Readdress(Wanted, Host);
-        await StartAsync(EtcdSettings.WithInitialCluster(settings, plan.Order.InitialCluster, exists: true), cancellationToken);
+        await StartAsync(
+            EtcdSettings.WithInitialCluster(settings, plan.Order.InitialCluster, exists: !plan.Order.IsNewCluster), cancellationToken);
     }
 
     private async Task RebuildAsync(CancellationToken cancellationToken)

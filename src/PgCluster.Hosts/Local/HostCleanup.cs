@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Sites;
 using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;
@@ -106,6 +107,7 @@ internal sealed class HostCleanup(HostPlan plan)
         }
 
         Delete([.. HostServices.DropIns(Host).Select(file => file.Path), PackageInstallation.NoServerFile, LoadedFiles.Folder]);
+        Delete(SiteFiles.Folder);
 
         if (plan.Order.KeepsSecrets && plan.Before?.Node is { } kept)
         {

@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Sites;
 
 namespace PgCluster.Hosts;
 
@@ -90,6 +91,7 @@ internal sealed class HostConfiguration(HostPlan plan)
         [
             .. plan.Order.Directories,
             Host is { Node: not null, Config.Backup: { IsDirectory: true, ReadOnly: false } backup } ? backup.Repository : null,
+            Host.Config.HasSites ? SiteFiles.Folder : null,
         ];
         foreach (var path in directories.OfType<string>().Where(IsUnprepared))
         {

@@ -1,8 +1,9 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Sites;
 
 namespace PgCluster.Hosts;
 
-/// <summary>Reads the files that a new host, or a new cluster directory, takes from this host.</summary>
+/// <summary>Reads the files that a new host, a new cluster directory or a new etcd takes from this host.</summary>
 internal static class HostExport
 {
     /// <summary>The folder of postgresql.conf, with a final slash, if a base backup does not include it.</summary>
@@ -11,8 +12,16 @@ internal static class HostExport
             && !file.StartsWith(node.DataDirectory + "/", StringComparison.Ordinal) ? Path.GetDirectoryName(file) + "/"
         : null;
 
+    public static List<FileCopy> Read(HostPlan plan) => plan.Order.Task switch
+    {
+        HostTask.Read => ReadSettings(plan),
+        HostTask.ReadStoreCopy when new SiteFiles(plan.Host.Config.Name).CopyFile is var file =>
+            [new(file, DurableFile.ReadOrEmpty(file, plan.Account), IsSecret: true)],
+        _ => [],
+    };
+
     /// <summary>Reads as the daemons' user, because that user could point a link at a file of root.</summary>
-    public static List<FileCopy> Read(HostPlan plan)
+    private static List<FileCopy> ReadSettings(HostPlan plan)
     {
         var (etcd, tls) = (plan.Host.Config.Etcd, plan.Host.Config.Tls);
         using var identity = FileSystemIdentity.Of(plan.Account);

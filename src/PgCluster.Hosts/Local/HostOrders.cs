@@ -30,7 +30,7 @@ internal static class HostOrders
             await FindChangesAsync(plan, cancellationToken);
             CheckRevision(plan);
             results.Add(new(
-                plan.Checks, [.. plan.Changes.Select(c => c.Text)], order.Task == HostTask.Read ? [.. HostExport.Read(plan)] : [],
+                plan.Checks, [.. plan.Changes.Select(c => c.Text)], HostExport.Read(plan),
                 plan.Changes.Exists(change => change.Name == PackageInstallation.ChangeName)));
             if (plan.IsRefused && !order.IsPreview)
             {
@@ -67,6 +67,7 @@ internal static class HostOrders
         HostTask.Configure => new HostConfiguration(plan).PlanAsync(token),
         HostTask.Credentials => new HostConfiguration(plan).PlanCredentialsAsync(token),
         HostTask.JoinEtcd or HostTask.RestartEtcd or HostTask.RebuildEtcd => new EtcdService(plan).PlanAsync(token),
+        HostTask.UseNewEtcd => new StoreChange(plan).PlanAsync(token),
         HostTask.Adopt or HostTask.CreateApplication or HostTask.ChangePasswords => new ServerLoginSetup(plan).PlanAsync(token),
         HostTask.Admit or HostTask.Forget => new ServerAccessSetup(plan).PlanAsync(token),
         HostTask.Stop or HostTask.Uninstall => new HostCleanup(plan).PlanAsync(token),

@@ -19,6 +19,9 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
 
     public bool FromBackup { get; init; }
 
+    /// <summary>True for one running server, which is adopted in order to move it to new hosts.</summary>
+    public bool IsSingleServer => Adopt && Nodes.Count == 1 && Witness is null;
+
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     public void Verify()
     {
@@ -46,7 +49,12 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
             return $"'{VirtualAddress}' is not a valid virtual address; expected an IP address without a prefix length, such as 10.0.0.10";
         }
 
-        if (Nodes.Count < (Witness is null ? 3 : 2))
+        if (VirtualAddress is not null && IsSingleServer)
+        {
+            return "a virtual address belongs to the new hosts; omit -VirtualAddress, and set virtual_address.ip after you have added them";
+        }
+
+        if (Nodes.Count < (Witness is null ? 3 : 2) && !IsSingleServer)
         {
             return $"at least 3 hosts are required for etcd to survive the loss of one, but {Nodes.Count} were given; "
                 + "add hosts, or use two nodes and -Witness";

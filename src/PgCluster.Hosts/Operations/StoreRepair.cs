@@ -1,24 +1,25 @@
-using System.Net.Sockets;
-using PgCluster.Adapters;
-
 namespace PgCluster.Hosts;
 
 /// <summary>
 /// Gives etcd its declared members again, without the lost hosts. If it has no quorum, the survivor with the most data starts as the
-/// only member, and the others join it.
+/// only member, and the others join it. Without a witness, it also moves the members to the active site.
 /// </summary>
 /// <param name="request">Its excluded hosts are the lost ones.</param>
 internal sealed class StoreRepair(HostRequest request, TimeProvider time) : HostOperation(request, time)
 {
-    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(5);
-
-    private IReadOnlyDictionary<string, Uri> _members = null!;
+    private IReadOnlyDictionary<string, Uri> _members = new Dictionary<string, Uri>();
     private IReadOnlyList<string> _unhealthy = [];
     private string? _seed;
     private PreflightCheck? _nextStep;
 
     /// <summary>The usual remedies would have the operator start the lost hosts.</summary>
     public override IReadOnlyList<PreflightCheck> Warnings => _nextStep is null ? base.Warnings : [_nextStep];
+
+    /// <summary>True after planning if the members change.</summary>
+    public bool MovesMembers => _members.Count > 0 && !_members.Keys.ToHashSet().SetEquals(Store.Members.Keys);
+
+    /// <summary>True after planning if a host differs from the cluster directory, as after an interrupted run.</summary>
+    public bool UpdatesHosts => Checks.Exists(check => check.Name == "HostCurrent");
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
@@ -28,10 +29,14 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
         return CreatePlan(OperationKinds.RepairStore, null, () =>
         {
             Add("rebuild", "restart etcd as its only member; a copy of its data stays", _seed is null ? [] : [_seed], RebuildAsync);
-            Add("etcd", $"run etcd on {string.Join(", ", _members.Keys)}", null,
-                token => Store.ChangeMembersAsync(_members, _unhealthy, token));
-            AddUsers(enforces: Fleet.Hosts.Exists(host => host.Survey.RestrictsEtcdPeers));
-            AddRollout(Fleet.Names);
+            foreach (var members in _seed is null ? EtcdPlacement.Stages(Store.Members, _members) : [_members])
+            {
+                Add("etcd", $"run etcd on {string.Join(", ", members.Keys)}", null,
+                    token => Store.ChangeMembersAsync(members, _unhealthy, token));
+                AddUsers(enforces: Fleet.Hosts.Exists(host => host.Survey.RestrictsEtcdPeers));
+                AddRollout(Fleet.Names);
+            }
+
             Add("initialize", "record the running cluster if etcd does not know it", Fleet.Excluded.Count == 0 ? null : [],
                 token => Tasks.InitializeAsync(isNew: false, token));
             AddVerify();
@@ -54,29 +59,12 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
         ? check with { Remedy = "start that host; if it is lost or empty, make sure that it stays so, and name it in -LostNode" }
         : check;
 
-    private async Task<PreflightCheck?> CheckLostAsync(HostRoles host, CancellationToken cancellationToken)
-    {
-        int[] ports = [ClusterBlueprint.EtcdPort, .. host.Node is { } node ? [node.Port, node.Agent.Port] : (int[])[]];
-        return (await Task.WhenAll(ports.Select(port => IsOpenAsync(host.Address, port, cancellationToken)))).Contains(true)
+    private async Task<PreflightCheck?> CheckLostAsync(HostRoles host, CancellationToken cancellationToken) =>
+        await new HostProbe(Time).RespondsAsync(host, cancellationToken)
             ? new("HostLost", CheckStatus.Failed, $"{host.Name} is not lost: its etcd, PostgreSQL or agent accepts connections",
                 "power it off, or omit it from -LostNode", Reason.SplitBrain)
             : new("HostLost", CheckStatus.Warning, $"if {host.Name} still runs or starts again, the cluster can get two primaries",
                 $"keep it powered off, and run Add-PgClusterNode -Install -Replace {host.Name} afterwards");
-    }
-
-    private async Task<bool> IsOpenAsync(string address, int port, CancellationToken cancellationToken)
-    {
-        using var limit = new TimeLimit(ProbeTimeout, Time, cancellationToken);
-        try
-        {
-            using var socket = await KnownHost.Of(address).ConnectAsync(port, limit.Token);
-            return true;
-        }
-        catch (Exception e) when (e is SocketException || (e is OperationCanceledException && limit.IsOver))
-        {
-            return false;
-        }
-    }
 
     private async Task<bool> ChooseAsync(CancellationToken cancellationToken)
     {
@@ -91,6 +79,8 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
 
         if (_unhealthy.Count < Store.Members.Count)
         {
+            var active = Folder.Config.SiteOf((await Store.ReadStateAsync(cancellationToken)).LastLeader?.Node);
+            _members = Fleet.Excluded.Count == 0 ? EtcdPlacement.WithActiveSite(Folder.Config, active) : _members;
             return await ObserveAsync([], cancellationToken) && Pass(EtcdPlacement.Check(_members));
         }
 
@@ -99,8 +89,13 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
         var states = await Task.WhenAll(intact.Select(name => etcd.StatusAsync(Store.Members[name], cancellationToken)));
         _seed = intact.Zip(states).OrderByDescending(member => member.Second?.RaftIndex).Select(m => m.First)
             .FirstOrDefault(_members.Keys.First());
-        return Pass([.. EtcdPlacement.Check(_members), CheckRebuild(intact)]);
+        return Pass([.. EtcdPlacement.Check(_members), CheckRebuild(intact), CheckLostSite(intact)]);
     }
+
+    private PreflightCheck? CheckLostSite(string[] intact) => intact.Length == 0 && Folder.Config.ReserveNodes is [var reserve, ..]
+        ? new("SiteLoss", CheckStatus.Warning, $"the site {reserve.Site} has a copy of etcd's keys, which this command does not use",
+            $"if the other site is lost, run Invoke-PgFailover -Site {reserve.Site} -Force -AllowDataLoss instead")
+        : null;
 
     private PreflightCheck CheckRebuild(string[] intact) => intact.Length > Store.Members.Count / 2
         ? new("StoreQuorum", CheckStatus.Failed,

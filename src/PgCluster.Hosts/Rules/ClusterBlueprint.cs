@@ -3,7 +3,7 @@ using System.Globalization;
 namespace PgCluster.Hosts;
 
 /// <summary>The cluster that <c>New-PgCluster</c> sets up. Its configuration file serves the hosts and the workstation alike.</summary>
-/// <param name="IsAdopted">True when the servers exist already. They keep their roles, certificates and synchronous settings.</param>
+/// <param name="IsAdopted">True when the servers exist already. They keep their roles, certificates and synchronous standbys.</param>
 internal sealed record ClusterBlueprint(
     string Name, string Database, int PostgresVersion, IReadOnlyList<string> AllowFrom, IReadOnlyList<PlannedNode> Nodes, bool IsAdopted)
 {
@@ -47,7 +47,11 @@ internal sealed record ClusterBlueprint(
         string[] witnesses = Witness is null ? [] : [Witness.Host];
         var endpoints = Nodes.Select(node => node.Address).Take(EtcdMembers(Nodes.Count + witnesses.Length) - witnesses.Length)
             .Concat(witnesses).Select(address => EtcdPlacement.Origin(EtcdPlacement.UrlOf(address)));
-        var tables = string.Concat(Nodes.Select(node => node.ToToml() + PoolerBeside(node.Name, node.Address)))
+        var site = Nodes.Count == 1 ? $"site = \"{SiteConfig.Origin}\"\n" : "";
+        var synchronous = IsAdopted && Nodes.Count > 1
+            ? ""
+            : $"\n\n[synchronous]\nmode = \"{NewClusterDefaults.Synchronous.Mode.ToString().ToLowerInvariant()}\"";
+        var tables = string.Concat(Nodes.Select(node => node.ToToml() + site + PoolerBeside(node.Name, node.Address)))
             + (Witness is null ? "" : WitnessTable(Witness))
             + (VirtualAddress is null ? "" : $"\n[virtual_address]\nip = {TomlText.Quote(VirtualAddress)}\n")
             + (Backup.Count == 0 ? "" : $"\n[backup]\n{string.Concat(Backup.Select(option => $"{option.Key} = {option.Value}\n"))}");
@@ -56,13 +60,10 @@ internal sealed record ClusterBlueprint(
               user = "{AgentRole}"
               replication_user = "{AgentRole}"
               """
-            : $"""
+            : """
               replication_user = "replicator"
               authentication = "scram"
               ca_file = "tls/ca.pem"
-
-              [synchronous]
-              mode = "{NewClusterDefaults.Synchronous.Mode.ToString().ToLowerInvariant()}"
               """;
         return $"""
             # Edit this file on the workstation, and run Update-PgCluster. Relative paths start at its directory.
@@ -92,7 +93,7 @@ internal sealed record ClusterBlueprint(
             database = {TomlText.Quote(Database)}
             password_file = "pgpass"
             allow_from = {ConfigDocument.List(AllowFrom)}
-            {servers}
+            {servers}{synchronous}
             {tables}
             """.ReplaceLineEndings("\n");
     }

@@ -40,6 +40,33 @@ internal static class EtcdPlacement
         return members;
     }
 
+    /// <summary>Without a witness, the quorum belongs at the active site. A site with one host would lose it with that host.</summary>
+    /// <param name="site">The active site; null if it is unknown.</param>
+    public static IReadOnlyDictionary<string, Uri> WithActiveSite(ClusterConfig config, string? site)
+    {
+        var members = After(config, [], []);
+        var local = At(config, site, Candidates(config).Select(host => host.Name).OrderBy(name => !members.ContainsKey(name)));
+        return !FollowsActiveSite(config) || local.Count < 2 || local.Keys.All(members.ContainsKey)
+            ? members
+            : local.UnionBy(members, member => member.Key).Take(MinMembers).ToDictionary();
+    }
+
+    public static bool FollowsActiveSite(ClusterConfig config) =>
+        config.HasSites && Current(config).Count > 0 && Spread(config, []) is null;
+
+    /// <summary>The first of these hosts that can run etcd at a site.</summary>
+    public static IReadOnlyDictionary<string, Uri> At(ClusterConfig config, string? site, IEnumerable<string> hosts) => hosts
+        .Select(name => new HostRoles(config, name)).Where(host => host.Kind != HostKind.Pooler && host.Site == site).Take(MinMembers)
+        .ToDictionary(host => host.Name, host => Current(config).GetValueOrDefault(host.Name) ?? UrlOf(host.Address));
+
+    /// <summary>
+    /// The member lists to pass through. The daemons learn a list only after etcd has it, so it must share a member with the previous one.
+    /// </summary>
+    public static IReadOnlyList<IReadOnlyDictionary<string, Uri>> Stages(
+        IReadOnlyDictionary<string, Uri> current, IReadOnlyDictionary<string, Uri> wanted) => wanted.Keys.Any(current.ContainsKey)
+        ? [wanted]
+        : [wanted.Take(MinMembers - 1).Concat(current.Take(1)).ToDictionary(), wanted];
+
     public static IEnumerable<PreflightCheck> Check(IReadOnlyDictionary<string, Uri> members) => members.Count is 0 or >= MinMembers
         ? []
         : [new(

@@ -89,6 +89,13 @@ internal static class HostChecks
                 "use a larger host, or lower shared_buffers with Set-PgClusterSetting");
         }
 
+        if (host.Architecture != primary.Architecture)
+        {
+            yield return new("HostSystem", CheckStatus.Warning,
+                $"{host.Name} has the architecture {host.Architecture}, but {primary.Name} has {primary.Architecture}",
+                "PostgreSQL does not support physical replication between them; use an equal host, or Start-PgSwitchover");
+        }
+
         if (host.System != primary.System)
         {
             yield return new("HostSystem", CheckStatus.Warning, $"{host.Name} runs {host.System}, but {primary.Name} runs {primary.System}",

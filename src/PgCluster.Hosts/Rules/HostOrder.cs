@@ -18,6 +18,7 @@ internal sealed record HostOrder(HostTask Task, string Name, string? Config)
     /// <summary>The directories that a new node needs for its base backup.</summary>
     public IReadOnlyList<string> Directories { get; init; } = [];
 
+    /// <summary>For <see cref="HostTask.JoinEtcd"/>, true if all members start without data.</summary>
     public bool IsNewCluster { get; init; }
 
     /// <summary>True if the other hosts have admitted the host at the address in <see cref="Config"/>, which may be a new one.</summary>
@@ -72,6 +73,8 @@ internal enum HostTask
     JoinEtcd,
     RestartEtcd,
     RebuildEtcd,
+    ReadStoreCopy,
+    UseNewEtcd,
     Adopt,
     CreateApplication,
     Admit,

@@ -28,6 +28,9 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
 
     public bool RunsEtcd => EtcdMembers.ContainsKey(Name);
 
+    /// <summary>True also where a forced move would start a member, because that move must not depend on a download.</summary>
+    public bool NeedsEtcd => RunsEtcd || (Kind != HostKind.Pooler && EtcdMembers.Count > 0 && Config.StoreSite is not null);
+
     /// <summary>Empty for a third place.</summary>
     public string Site => Node?.Site ?? Witness?.Site ?? Pooler?.Site ?? "";
 
@@ -49,7 +52,7 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
     public IReadOnlyList<string> Packages =>
     [
         "dbus", .. If(Node is not null, "logrotate", "pgbackrest"), .. If(Pooler is not null, "pgbouncer"),
-        .. If(RunsEtcd, "etcd-server", "etcd-client"),
+        .. If(NeedsEtcd, "etcd-server", "etcd-client"),
     ];
 
     /// <summary>The files of the configuration that this host needs. Only nodes get the secrets of PostgreSQL and of the backups.</summary>

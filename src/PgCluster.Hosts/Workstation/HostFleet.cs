@@ -50,7 +50,7 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     public HostNeeds NeedsOf(HostRoles host, int? postgresVersion) =>
         new(postgresVersion, [.. _packages.Select(p => p.Architecture)], folder.Authorities.Certificate(ClusterAuthorities.Cluster))
         {
-            Postgres = host.Node is not null, Pooler = host.Pooler is not null, Etcd = host.RunsEtcd, NewServerPort = host.Node?.Port,
+            Postgres = host.Node is not null, Pooler = host.Pooler is not null, Etcd = host.NeedsEtcd, NewServerPort = host.Node?.Port,
         };
 
     public async Task<ManagedHost> SurveyAsync(SshTarget target, string script, CancellationToken cancellationToken)
@@ -125,11 +125,15 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
             Remedy = $"{down.Remedy}; if the host is lost, replace it with Add-PgClusterNode -Install -Replace {host.Name}, "
                 + $"or skip it with -ExcludeNode {host.Name}",
         },
-        null when !IsOurs(host) => new("HostIdentity", CheckStatus.Failed,
+        var other => other ?? CheckIdentity(host),
+    };
+
+    /// <summary>Null if the host belongs to this copy of the directory, and accepts the certificates that it issues now.</summary>
+    public PreflightCheck? CheckIdentity(ManagedHost host) => IsOurs(host)
+        ? HostChecks.Clock(host.Survey) ?? folder.Revisions.Check(host.Name, host.Survey.Revision)
+        : new("HostIdentity", CheckStatus.Failed,
             $"{host.Survey.Target.Destination} does not have the certificate that {folder.Path} has issued to {host.Name}",
             "check the file ssh-targets, and that this directory is not an old copy; "
                 + $"for an empty host, run Add-PgClusterNode {host.Name} -Install",
-            Reason.ForeignServer),
-        var other => other ?? HostChecks.Clock(host.Survey) ?? folder.Revisions.Check(host.Name, host.Survey.Revision),
-    };
+            Reason.ForeignServer);
 }

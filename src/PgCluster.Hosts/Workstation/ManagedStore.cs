@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Engine.Features.Backups;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Operations;
 
 namespace PgCluster.Hosts;
@@ -88,6 +89,12 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
     /// <summary>Some changes, such as a new reader, reach no host.</summary>
     public Task RecordRevisionAsync() => ClusterConnection.OrNullAsync(UseAsync(store => store.CommitAsync(
         [], [new StoreOperation.Put(StoreKeys.DirectoryRevision, folder.Revisions.All[^1])], CancellationToken.None)));
+
+    public Task LoadAsync(StoreCopy copy, string lostSite, CancellationToken cancellationToken) => UseAsync(async store =>
+    {
+        await copy.LoadAsync(store, lostSite, cancellationToken);
+        return copy;
+    });
 
     public Task<bool> HasBackupAsync(CancellationToken cancellationToken) =>
         UseAsync(async store => (await BackupRecords.ReadAsync(store, cancellationToken)).Status?.Newest is not null);

@@ -1,5 +1,6 @@
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Features.Delegation;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Managers.Native;
@@ -9,6 +10,7 @@ using PgCluster.Engine.Poolers;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;
+using PgCluster.Tests.Simulation.Sites;
 using PgCluster.Tests.Simulation.VirtualAddress;
 
 namespace PgCluster.Tests.Simulation.Cluster;
@@ -29,7 +31,7 @@ internal sealed class Agent
     {
         (Process, Config) = (node.Host.Spawn("agent"), node.Config);
         var time = Process.Clock;
-        var store = new SimulatedStore(Process, cluster.Etcd, Config.Etcd.Timeout);
+        var store = new SimulatedStore(Process, cluster.Stores.Of(Config), Config.Etcd.Timeout);
         cluster.Etcd.Restored += () => HasSeenForgottenRevision = store.HighestRevision > cluster.Etcd.Revision
             || store.LastLeaderRevision > cluster.Etcd.Get(StoreKeys.LastLeader)?.ModRevision;
         var server = new SimulatedServer(Process, node.Server, Config.Postgres.ConnectTimeout);
@@ -41,6 +43,7 @@ internal sealed class Agent
         Supervisor = new(
             Config.Node(node.Name), new ClusterMembership(Config, Members.From([])), server, server, store, peers, consensus, node.Guard,
             time, new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name);
+        SiteStoreFeature.Attach(Supervisor, new SiteHostPort(node, Process, node.StartAgent));
         Operations = new(scope);
         Address = Config.AtSite(node.Site).VirtualAddress.IsEnabled
             ? VirtualAddressFeature.Attach(Supervisor, new AddressPort(Process, node, cluster.Address), node.Pooler?.ConsoleFor(Process))

@@ -49,6 +49,12 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         return setup with { Config = setup.Config with { Nodes = nodes, Poolers = [.. setup.Config.Poolers, PoolerOn(nodes[^1])] } };
     }
 
+    /// <summary>The same cluster with etcd at the site main, instead of a witness.</summary>
+    public ClusterSetup WithoutWitness() => this with { Config = Config with { Etcd = EtcdAt(SiteConfig.Main, 1) } };
+
+    public EtcdConfig EtcdAt(string site, int epoch) =>
+        Config.Etcd with { Epoch = epoch, Endpoints = [.. Config.AtSite(site).Nodes.Select(node => $"https://{node.Host}:2379")] };
+
     /// <summary>Even seeds have the settings of a new cluster. Every third seed has a virtual address.</summary>
     public static ClusterSetup Choose(long seed, Dice dice)
     {
@@ -72,7 +78,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
 
     private static ClusterSetup ChooseSites(Dice dice)
     {
-        var setup = WithSites(dice.Pick(2, 3, 3, 3), dice.Pick(1, 2, 3, 3));
+        var (main, remote) = (dice.Pick(2, 3, 3, 3), dice.Pick(1, 2, 3, 3));
+        var setup = remote > 1 && dice.Chance(0.6) ? WithSites(main, remote).WithoutWitness() : WithSites(main, remote);
         var mode = setup.CanSpareNode ? dice.Pick(SynchronousMode.Protection, SynchronousMode.Performance) : SynchronousMode.Performance;
         return dice.Chance(0.7) ? setup : setup with { Config = setup.Config with { Synchronous = new() { Mode = mode } } };
     }
@@ -155,6 +162,7 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         $"failover.max_data_loss {Config.Failover.DataLossLimit}",
         $"failover.primary_crash {Config.Failover.PrimaryCrash}",
         .. Overrides.Select(o => $"{o.Key} has ({DescribePolicy(o.Value)})").Order(StringComparer.Ordinal),
+        .. Config.StoreSite is null ? (string[])[] : ["no witness"],
         .. Config.Nodes.Where(n => n.Site != SiteConfig.Main).Select(n => $"{n.Name} at {n.Site}"),
         .. Config.Nodes.Where(n => n.NoFailover).Select(n => $"{n.Name} no_failover"),
         .. Config.Nodes.Where(n => n.Cascades).Select(n => $"{n.Name} replicate_from {string.Join(' ', n.ReplicateFrom)}"),

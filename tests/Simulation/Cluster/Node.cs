@@ -1,3 +1,4 @@
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;
 
@@ -26,7 +27,12 @@ internal sealed class Node(SimulatedCluster cluster, Server server, PoolerSite? 
     /// <summary>Every version of its configuration file, the current one last.</summary>
     public List<ClusterConfig> Configs { get; } = [cluster.Setup.Overrides.GetValueOrDefault(server.Name, cluster.Config)];
 
-    public ClusterConfig Config => Configs[^1];
+    public ClusterConfig Config => Etcd is null ? Configs[^1] : Configs[^1] with { Etcd = Etcd };
+
+    /// <summary>The etcd that the host has been given since the cluster was created; null for none.</summary>
+    public EtcdConfig? Etcd { get; set; }
+
+    public StoreCopy? Copy { get; set; }
 
     public void Boot()
     {

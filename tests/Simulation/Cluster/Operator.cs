@@ -103,7 +103,8 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     public Task<T?> RunAsync<T>(Func<ClusterScope, SimulatedProcess, Task<T>> work)
         where T : struct
     {
-        var (client, config, ended) = (host.Spawn("client"), cluster.Config, new TaskCompletionSource<T?>());
+        var (client, ended) = (host.Spawn("client"), new TaskCompletionSource<T?>());
+        var config = cluster.Config with { Etcd = cluster.Stores.Declared };
         _clients.Add(client);
         client.Exited.UnsafeRegister(_ => host.World.Outside.Post(() => ended.TrySetResult(null)), null);
         client.Post(() => _ = WorkAsync());

@@ -16,8 +16,8 @@ internal sealed class SimulatedCluster
 
     public SimulatedCluster(World world, ClusterSetup setup)
     {
-        (World, Setup, Etcd, Operator) = (world, setup, new(world), new(this, world.AddHost("admin")));
-        Records = new(Etcd, world);
+        (World, Setup, Stores, Operator) = (world, setup, new(world, setup.Config), new(this, world.AddHost("admin")));
+        Records = new(Stores, world);
         Ledger = new(this);
         var (wal, retry, timeout) = (WalRecord.First(), world.Dice.Pick(Ms(200), Seconds(5)), world.Dice.Pick(Seconds(10), Seconds(60)));
         foreach (var node in Config.Nodes)
@@ -30,16 +30,14 @@ internal sealed class SimulatedCluster
             server.Host.Site = node.Site;
             server.Disk.Files = DataFiles.Of(wal, new(setup.ListOf(node), node == Config.Nodes[0] ? null : Config.Nodes[0].Host));
             var pooler = Config.Poolers.FirstOrDefault(p => p.Node == node.Name);
-            _nodes[node.Name] = new(this, server, pooler is null ? null : new(server, Config, pooler, Etcd));
+            _nodes[node.Name] = new(this, server, pooler is null ? null : new(server, this, pooler));
         }
 
-        // A quorum of two sites and a witness always includes another place.
-        Etcd.Host.Site = Config.HasSites ? "witness" : null;
         Nodes = [.. _nodes.Values];
         Poolers = [.. Nodes.Select(n => n.Pooler).OfType<PoolerSite>()];
         Repository = new(wal);
         Ledger.PrimaryOpened += primary => Repository.Archive(primary.Files.Wal);
-        Etcd.Changed += OnStoreChanged;
+        Stores.Changed += OnStoreChanged;
         world.Milestone += _ => WriteDirectly();
     }
 
@@ -49,7 +47,9 @@ internal sealed class SimulatedCluster
 
     public ClusterConfig Config => Setup.Config;
 
-    public EtcdServer Etcd { get; }
+    public EtcdEpochs Stores { get; }
+
+    public EtcdServer Etcd => Stores.Current;
 
     public Operator Operator { get; }
 

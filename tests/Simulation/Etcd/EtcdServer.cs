@@ -8,7 +8,7 @@ internal sealed class EtcdServer
     private SortedList<string, Key> _keys = new(StringComparer.Ordinal);
     private long _lastLease;
 
-    public EtcdServer(World world) => Process = world.AddHost("etcd").Spawn("server");
+    public EtcdServer(World world, string host = "etcd") => Process = world.AddHost(host).Spawn("server");
 
     /// <summary>Raised for each put and delete.</summary>
     public event Action<StoreEvent>? Changed;
@@ -69,7 +69,10 @@ internal sealed class EtcdServer
             var before = Get(operation.Key);
             if (operation is StoreOperation.Put put)
             {
-                var entry = new StoreEntry(put.Key, put.Value, before?.CreateRevision ?? revision, revision, (before?.Version ?? 0) + 1);
+                var entry = new StoreEntry(put.Key, put.Value, before?.CreateRevision ?? revision, revision, (before?.Version ?? 0) + 1)
+                {
+                    IsLeased = put.Lease is not null,
+                };
                 _keys[put.Key] = new(entry, put.Lease?.Id ?? 0);
                 Publish(new StoreEvent.Put(entry));
             }

@@ -15,7 +15,7 @@ internal static class Catalogue
     public static IReadOnlyList<Fault> WithSites { get; } =
     [
         .. HostFaults.All, .. NetworkFaults.All, .. ServerFaults.All, .. StorageFaults.All, .. OperatorActions.All, .. Maintenance.All,
-        .. MajorUpgrades.All, .. SiteFaults.All,
+        .. MajorUpgrades.All, .. SiteFaults.All, .. LostStoreFaults.All,
     ];
 
     public static Fault Named(string name) => All.First(fault => fault.Name == name);

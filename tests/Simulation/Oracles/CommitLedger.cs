@@ -19,6 +19,9 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
     /// <summary>A primary that another program has started on old data. Its commits are not the cluster's.</summary>
     public Server? Intruder { get; set; }
 
+    /// <summary>The servers of a site that runs on behind a cut link after a forced move. Their commits are not the cluster's.</summary>
+    public List<Server> Abandoned { get; } = [];
+
     public int Commits { get; private set; }
 
     public WalRecord? Latest => _commits.LastOrDefault()?.Commit;
@@ -37,7 +40,8 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
     public void Opened(Server primary)
     {
         // A replaced primary whose watchdog is stalled can complete a crash recovery. It still must not acknowledge a commit.
-        if (primary == Intruder || (cluster[primary.Name].Guard.HasMissedDeadline && primary.Files.Wal.Timeline < _opened?.Wal.Timeline))
+        if (primary == Intruder || Abandoned.Contains(primary)
+            || (cluster[primary.Name].Guard.HasMissedDeadline && primary.Files.Wal.Timeline < _opened?.Wal.Timeline))
         {
             return;
         }
@@ -70,7 +74,7 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
 
     public void Acknowledged(Server primary, WalRecord commit)
     {
-        if (primary == Intruder)
+        if (primary == Intruder || Abandoned.Contains(primary))
         {
             return;
         }

@@ -1,6 +1,7 @@
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
+using PgCluster.Tests.Simulation.Sites;
 
 namespace PgCluster.Tests.Simulation.Oracles;
 
@@ -33,6 +34,8 @@ internal sealed class Liveness(SimulatedCluster cluster)
                 return;
             }
         }
+
+        await StoreMoves.FollowActiveSiteAsync(cluster);
 
         // A slow recovery that has not taken place is no part of the next fault.
         foreach (var node in cluster.Nodes)

@@ -11,13 +11,14 @@ internal sealed class RecordLog
     private readonly World _world;
     private (LastLeader Record, TimeSpan At)? _lastLeader;
 
-    public RecordLog(EtcdServer etcd, World world)
+    public RecordLog(EtcdEpochs etcd, World world)
     {
         _world = world;
         etcd.Changed += OnChanged;
         etcd.Restored += () =>
         {
-            RestoreForgotPolicy = etcd.Get(StoreKeys.Synchronous)?.Value != Policy?.ToJson();
+            RestoreForgotPolicy = etcd.Current.Get(StoreKeys.LostSite) is null
+                && etcd.Current.Get(StoreKeys.Synchronous)?.Value != Policy?.ToJson();
             (Leader, Deposed, Policy, Decision) = (null, null, null, null);
             Operations.Clear();
             PolicyChanged?.Invoke();

@@ -22,7 +22,8 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
         Node? writer = null;
         foreach (var node in _nodes)
         {
-            if (node.Server.AcceptsWrites && !node.Guard.HasMissedDeadline && !_waived.Contains(node.Server.Postmaster))
+            if (node.Server.AcceptsWrites && !node.Guard.HasMissedDeadline && !_waived.Contains(node.Server.Postmaster)
+                && !cluster.Ledger.Abandoned.Contains(node.Server))
             {
                 if (writer is not null)
                 {

@@ -1,14 +1,18 @@
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Poolers;
+using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Postgres;
+using PgCluster.Tests.Simulation.Sites;
 
 namespace PgCluster.Tests.Simulation.Pooling;
 
 /// <summary>A host's PgBouncer with its configuration file, the real proxy beside it, and an application that commits through it.</summary>
-internal sealed class PoolerSite(Server local, ClusterConfig config, PoolerConfig settings, EtcdServer etcd) : IPoolerConfig
+internal sealed class PoolerSite(Server local, SimulatedCluster cluster, PoolerConfig settings) : IPoolerConfig
 {
-    private string _file = config.Nodes[0].Host;
+    private string _file = cluster.Config.Nodes[0].Host;
     private Pooler? _pooler;
+    private SimulatedProcess? _proxy;
 
     public PoolerConfig Settings => settings;
 
@@ -27,7 +31,13 @@ internal sealed class PoolerSite(Server local, ClusterConfig config, PoolerConfi
     public void Boot()
     {
         StartPooler();
-        StartProxy(local.Host.Spawn("proxy"));
+        RestartProxy();
+    }
+
+    public void RestartProxy()
+    {
+        _proxy?.Kill();
+        StartProxy(_proxy = local.Host.Spawn("proxy"));
     }
 
     public void StartPooler()
@@ -52,7 +62,14 @@ internal sealed class PoolerSite(Server local, ClusterConfig config, PoolerConfi
 
     private void StartProxy(SimulatedProcess proxy)
     {
-        var (store, time, options) = (new SimulatedStore(proxy, etcd, config.Etcd.Timeout), proxy.Clock, config.Proxy);
+        var (node, config) = (cluster[local.Name], cluster[local.Name].Config);
+        var (store, time, options) = (new SimulatedStore(proxy, cluster.Stores.Of(config), config.Etcd.Timeout), proxy.Clock, config.Proxy);
+        if (config.StoreSite is not null)
+        {
+            var newer = new StoreFollower(config, new SimulatedPeers(proxy, cluster), time);
+            _ = proxy.TryAsync(async () => new SiteHostPort(node, proxy, RestartProxy).MoveTo(await newer.WaitForSuccessorAsync(default)));
+        }
+
         var report = new LeasedKey(
             store, StoreKeys.Proxies + settings.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time,
             new ProcessLogger<LeasedKey>(proxy));

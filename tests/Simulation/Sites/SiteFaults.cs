@@ -3,7 +3,7 @@ using PgCluster.Tests.Simulation.Faults;
 
 namespace PgCluster.Tests.Simulation.Sites;
 
-/// <summary>The faults of a cluster with two sites and a witness. etcd keeps its quorum without either site.</summary>
+/// <summary>The faults of a cluster with two sites. With a witness, etcd keeps its quorum without either site.</summary>
 internal static class SiteFaults
 {
     public static IEnumerable<Fault> All =>
@@ -14,13 +14,16 @@ internal static class SiteFaults
             Outage = Seconds(1.5), SparesPrimary = _ => true, Weight = 3,
         },
         new("site-move", MoveAsync) { Weight = 12 },
-        new("active-site-lost", scene => WhileOffAsync(scene, scene.Cluster.Active, () => ForceAsync(scene))) { Weight = 5 },
-        new("active-site-isolated", IsolateAsync) { Weight = 5 },
+        new("active-site-lost", scene => WhileOffAsync(scene, scene.Cluster.Active, () => ForceAsync(scene)))
+        {
+            Weight = 5, Applies = HasWitness,
+        },
+        new("active-site-isolated", IsolateAsync) { Weight = 5, Applies = HasWitness },
     ];
 
     /// <summary>The operator is at the active site.</summary>
     public static Task WhileCutAsync(Scene scene, Func<Task> meanwhile) =>
-        SeparateAsync(scene, scene.Cluster.Remote, scene.Dice.Chance(0.5), meanwhile);
+        SeparateAsync(scene, scene.Cluster.Remote, scene.Dice.Chance(0.5) || !HasWitness(scene.Cluster.Setup), meanwhile);
 
     /// <summary>The hosts return in any order.</summary>
     public static Task WhileOffAsync(Scene scene, List<Node> nodes, Func<Task> meanwhile)
@@ -46,6 +49,8 @@ internal static class SiteFaults
             scene.World.Fail("a move without faults has caused client errors");
         }
     }
+
+    private static bool HasWitness(ClusterSetup setup) => setup.Config.StoreSite is null;
 
     private static Task IsolateAsync(Scene scene) => SeparateAsync(scene, scene.Cluster.Active, fromEtcd: true, () => ForceAsync(scene));
 

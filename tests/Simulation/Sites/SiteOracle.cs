@@ -8,7 +8,7 @@ internal static class SiteOracle
     public static void Watch(SimulatedCluster cluster)
     {
         var (config, active) = (cluster.Config, cluster.Primary!.Site);
-        cluster.Etcd.Changed += change =>
+        cluster.Stores.Changed += change =>
         {
             if (!config.HasSites || cluster.Records.Leader is not { } leader)
             {

@@ -8,20 +8,24 @@ internal static class SiteScenarios
 {
     public static IEnumerable<Regression> All =>
     [
-        .. SiteFaults.All.Select(fault => new Regression(ClusterSetup.WithSites(), fault) { IsDrill = true }),
-        .. new Fault[]
-        {
-            new("ten-moves-between-sites", MoveTenTimesAsync), new("failovers-behind-a-cut-link", FailOverBehindCutAsync),
-            new("link-cut-during-a-move", CutDuringMoveAsync), new("relay-of-the-remote-site-lost", LoseRelayAsync),
-            new("remote-site-ahead-of-the-next-primary", LeaveRemoteAheadAsync),
-            new("move-by-a-client-without-sites", MoveWithoutSiteAsync),
-        }.Select(fault => new Regression(ClusterSetup.WithSites(), fault) { IsDrill = true }),
+        .. Drills(ClusterSetup.WithSites(), ""), .. Drills(ClusterSetup.WithSites().WithoutWitness(), "-without-a-witness"),
         new(ClusterSetup.WithSites().WithBackups(), new("restore-crosses-the-link-once", RestoreAsync)) { IsDrill = true },
 
         // No rule about synchronous standbys keeps a remote node from being elected here.
         new(Asynchronous(ClusterSetup.WithSites()),
             new("power-cut-of-the-active-site", scene => SiteFaults.WhileOffAsync(scene, scene.Cluster.Active, scene.HoldAsync))),
     ];
+
+    private static IEnumerable<Regression> Drills(ClusterSetup setup, string suffix) =>
+        from fault in SiteFaults.All.Concat(LostStoreFaults.All).Concat(
+        [
+            new("ten-moves-between-sites", MoveTenTimesAsync), new("failovers-behind-a-cut-link", FailOverBehindCutAsync),
+            new("link-cut-during-a-move", CutDuringMoveAsync), new("relay-of-the-remote-site-lost", LoseRelayAsync),
+            new("remote-site-ahead-of-the-next-primary", LeaveRemoteAheadAsync),
+            new("move-by-a-client-without-sites", MoveWithoutSiteAsync),
+        ])
+        where fault.Applies(setup)
+        select new Regression(setup, fault with { Name = fault.Name + suffix }) { IsDrill = true };
 
     private static ClusterSetup Asynchronous(ClusterSetup setup) =>
         setup with { Config = setup.Config with { Synchronous = new() { Mode = SynchronousMode.Performance } } };
@@ -62,7 +66,12 @@ internal static class SiteScenarios
         {
             await move;
             var since = scene.World.Now;
-            Require(scene, await scene.World.UntilAsync(() => scene.Cluster.Ledger.LatestAt > since, Seconds(90)), "no site can write");
+
+            // Without a witness, the new primary depends on the link until etcd has followed it.
+            var isWithoutEtcd = scene.Cluster.Config.StoreSite is { } site && scene.Cluster.Active[0].Site != site;
+            Require(
+                scene, await scene.World.UntilAsync(() => scene.Cluster.Ledger.LatestAt > since, Seconds(90)) || isWithoutEtcd,
+                "no site can write");
         });
     }
 
@@ -110,7 +119,7 @@ internal static class SiteScenarios
     private static bool HasRewound(Scene scene, string node = "") => scene.Cluster.Etcd.List(StoreKeys.History)
         .Exists(e => e.Value.Contains("\"rewind\"", StringComparison.Ordinal) && e.Value.Contains(node, StringComparison.Ordinal));
 
-    private static void Require(Scene scene, bool holds, string failure)
+    public static void Require(Scene scene, bool holds, string failure)
     {
         if (!holds)
         {

@@ -133,6 +133,7 @@ public sealed class EveryOptionIsReadTests
         ["nodes.no_load_balance"] = ("true", ""),
         ["nodes.tags"] = ("[\"dc=east\"]", ""),
         ["tls.limit_proxies"] = ("true", ""),
+        ["etcd.epoch"] = ("2", ""),
         ["nodes.site"] = ("\"b\"", ""),
         ["poolers.site"] = ("\"b\"", ""),
         ["witnesses.site"] = ("\"b\"", ""),

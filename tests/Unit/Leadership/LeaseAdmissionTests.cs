@@ -29,6 +29,13 @@ public sealed class LeaseAdmissionTests
     [InlineData("remote-site same-timeline old-client", "")]
     [InlineData("remote-site same-timeline site-named", "Transfer Force")]
     [InlineData("remote-site", "Resumption")]
+    [InlineData("was-leader silent-site", "Transfer Force")]
+    [InlineData("silent-site primary running", "Resumption")]
+    [InlineData("silent-site primary stopped", "")]
+    [InlineData("silent-site other-site-lost", "Resumption Election Transfer Force")]
+    [InlineData("was-leader own-site-lost", "Transfer Force")]
+    [InlineData("own-site-lost primary running", "")]
+    [InlineData("was-leader replaced-etcd", "")]
     [InlineData("abandoned", "Resumption Election")]
     [InlineData("other-operation", "Resumption Election")]
     [InlineData("other-target", "Resumption Election")]
@@ -77,6 +84,7 @@ public sealed class LeaseAdmissionTests
     [InlineData("leader")]
     [InlineData("unguarded")]
     [InlineData("abandoned")]
+    [InlineData("own-site-lost")]
     public void A_write_that_would_refuse_an_admitted_claim_fails_its_transaction(string fact) => Assert.All(
         Enum.GetValues<LeaseClaim>().Where(claim => Decide(claim).Refusal is null && Decide(claim, fact).Refusal is not null),
         claim => Assert.Contains(Entries(claim, [fact]).Except(Entries(claim, [])).Single().Key, KeysOf(claim)));
@@ -102,7 +110,10 @@ public sealed class LeaseAdmissionTests
         ExpiredHeartbeat = facts.Contains("silent") ? Heartbeat : null,
         IsPromised = facts.Contains("promised"),
         RecordsAreOutdated = false,
-        RemoteSite = Text(facts, "remote-site"),
+        Site = "b",
+        IsRemote = facts.Contains("remote-site"),
+        SilentSite = Text(facts, "silent-site"),
+        IsStoreReplaced = facts.Contains("replaced-etcd"),
         ReplacedPrimary = Text(facts, "replaced-primary"),
     };
 
@@ -143,7 +154,7 @@ public sealed class LeaseAdmissionTests
             Text(facts, "other-operation") ?? "op", Has("abandoned") ? DecisionState.Abandoned : DecisionState.Running, "pg01",
             Text(facts, "other-target") ?? "pg02")
         {
-            Site = Has("site-named") ? "remote-site" : null,
+            Site = Has("site-named") ? "b" : null,
             Waivers = Has("old-client") ? null : [.. facts.Intersect([Waiver.DataLoss, Waiver.UnprovenStop])],
         };
         var upgrade = new UpgradeRecord("u", UpgradePhases.Begun, 15, 18, "7", "pg01", "t") { Hold = Has("upgrade-hold") ? 5 : null };
@@ -157,6 +168,7 @@ public sealed class LeaseAdmissionTests
             (StoreKeys.Restore, Has("restored") ? new RestoreRecord("r", "pg01", 5, "7", "7").ToJson() : null),
             (StoreKeys.Upgrade, upgrade.ToJson()),
             (StoreKeys.Released, Text(facts, "released")),
+            (StoreKeys.LostSite, Has("own-site-lost") ? "b" : Has("other-site-lost") ? "main" : null),
             (StoreKeys.Suspended, Text(facts, "suspended")),
             (StoreKeys.SuspendedNodes + "pg02", Text(facts, "out-of-service")),
         ];

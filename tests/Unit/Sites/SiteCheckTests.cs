@@ -46,6 +46,26 @@ public sealed class SiteCheckTests
         Assert.Equal([(null, null), ("a1", "Site"), ("b2", null)], checks.Select(check => (check.Node, check.CausedBy)));
     }
 
+    [Fact]
+    public void A_configuration_that_names_a_replaced_etcd_can_run_no_operation()
+    {
+        var moved = Node("b1") with { Report = Node("b1").Report! with { Site = new("b", false, null) { Store = new(2, ["b1"]) } } };
+        var view = ViewOf(Node("a1"), moved);
+
+        Assert.Equal(StoreChecks.Epoch, Assert.Single(view.Obstacles(OperationKinds.Restart)).Name);
+        Assert.Empty((view with { StoreEpoch = 2 }).Obstacles(OperationKinds.Restart));
+        Assert.Equal("a1", Assert.Single(StoreChecks.FindOlderStores(view with { StoreEpoch = 2 })).Node);
+    }
+
+    [Fact]
+    public void An_etcd_without_a_quorum_is_a_lost_site_only_if_no_agent_responds_there()
+    {
+        var view = ViewOf(Silent("a1"), Silent("a2"), Node("b1")) with { Store = new(false, 0, []), StoreSite = "main" };
+
+        Assert.Equal(["a1", "a2"], StoreChecks.FindLostSite(view)!.Objects);
+        Assert.Null(StoreChecks.FindLostSite(view with { Nodes = [Silent("a1"), Node("a2"), Node("b1")] }));
+    }
+
     private static ClusterView ViewOf(params NodeObservation[] nodes) =>
         new() { Cluster = "shop", Manager = NativeManager.Instance, Store = new(true, 0, []), Nodes = nodes, Poolers = [] };
 

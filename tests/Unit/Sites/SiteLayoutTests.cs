@@ -31,6 +31,46 @@ public sealed class SiteLayoutTests
         Assert.Equal(after, string.Join(' ', EtcdPlacement.After(ClusterOf(hosts, before), [departing], []).Keys.Order()));
 
     [Theory]
+    [InlineData("a1 a2 a3 b1 b2 b3", "a1 a2 a3", "main", "a1 a2 a3")]
+    [InlineData("a1 a2 a3 b1 b2 b3", "a1 a2 a3", "b", "a1 b1 b2, b1 b2 b3")]
+    [InlineData("a1 a2 a3 b1 b2 b3", "a1 b1 b2", "b", "b1 b2 b3")]
+    [InlineData("a1 a2 a3 b1 b2", "a1 a2 a3", "b", "a1 b1 b2")]
+    [InlineData("a1 a2 a3 b1", "a1 a2 a3", "b", "a1 a2 a3")]
+    [InlineData("a1 a2 a3 b1 b2 b3", "a1 a2 a3", null, "a1 a2 a3")]
+    [InlineData("a1 a2 a3 b1 b2 b3 w", "a1 a2 b1 b2 w", "b", "a1 a2 b1 b2 w")]
+    public void Without_a_witness_etcd_follows_the_active_site_in_stages(string hosts, string before, string? site, string stages)
+    {
+        var config = ClusterOf(hosts, before);
+
+        var lists = EtcdPlacement.Stages(EtcdPlacement.Current(config), EtcdPlacement.WithActiveSite(config, site));
+
+        Assert.Equal(stages, string.Join(", ", lists.Select(members => string.Join(' ', members.Keys.Order()))));
+    }
+
+    [Theory]
+    [InlineData("a1 a2 b1 b2", "a1 a2 b1", "main", "b1 b2")]
+    [InlineData("a1 a2 b1 b2", "a1 b1 b2", "b", "a1 a2")]
+    [InlineData("a1 a2 b1 b2", "a1 b1", null, "")]
+    [InlineData("a1 a2 b1 w", "a1 b1 w", null, "")]
+    [InlineData("a1 a2 a3", "a1 a2 a3", null, "")]
+    public void The_nodes_outside_the_quorum_of_etcd_are_its_reserve(string hosts, string etcd, string? site, string reserve)
+    {
+        var config = ClusterOf(hosts, etcd);
+
+        Assert.Equal((site, reserve), (config.StoreSite, string.Join(' ', config.ReserveNodes.Select(node => node.Name))));
+    }
+
+    [Fact]
+    public void A_single_server_is_adopted_as_a_site_that_may_lack_standbys()
+    {
+        var blueprint = new ClusterBlueprint("shop", "shop", 15, ["10.0.0.0/24"], [new("old", "10.0.0.1", 5432, "/data", null)], true);
+        var document = new ConfigDocument(blueprint.ToToml(), "/shop/cluster.toml");
+
+        Assert.Equal((SiteConfig.Origin, SynchronousMode.Availability), (document.Config.Nodes[0].Site, document.Config.Synchronous.Mode));
+        Assert.Throws<PgClusterException>(() => document.Set("nodes", "site", "'main'").Config);
+    }
+
+    [Theory]
     [InlineData("b2", "b2 w b1 a1 a2")]
     [InlineData(null, "w a1 a2 b1 b2")]
     public void A_client_of_etcd_tries_the_witness_before_the_other_hosts(string? host, string order) =>

@@ -1,6 +1,7 @@
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
+using PgCluster.Hosts;
 
 namespace PgCluster.Commands;
 
@@ -10,6 +11,7 @@ namespace PgCluster.Commands;
 public sealed class InvokePgFailoverCommand : FailoverCmdlet
 {
     private readonly ClusterBatches<string?> _targets = new();
+    private RunspaceSessions _sessions = null!;
 
     /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]
@@ -22,6 +24,13 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
     /// </summary>
     [Parameter]
     public DateTimeOffset? At { get; set; }
+
+    /// <inheritdoc/>
+    protected override void PrepareBegin()
+    {
+        base.PrepareBegin();
+        _sessions = RunspaceSessions.Current;
+    }
 
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
@@ -55,10 +64,25 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
 
         var operation = await cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
-        await new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster}{FailoverText.From(plan)} to {plan.To}")
+        var store = SiteStore.Find(cluster.ConfigFile, request.Site, TimeProvider.System);
+        if (request.Force && store?.MustBeReplaced(plan) == true)
         {
-            Change = FailoverText.Change(plan), Summary = Summary, OnStop = ("failover", "the completed steps will be undone"),
-        }.RunAsync(cancellationToken);
+            await new SiteStoreMove(pipeline, _sessions, store, request).ReplaceAsync(cancellationToken);
+            return;
+        }
+
+        var prompt = new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster}{FailoverText.From(plan)} to {plan.To}")
+        {
+            Change = FailoverText.Change(plan) + (store is { MustFollow: true } && !plan.Forced ? ", and then move etcd to that site" : ""),
+            Summary = Summary,
+            OnStop = ("failover", "the completed steps will be undone"),
+        };
+        var isConfirmed = await prompt.AskAsync();
+        await (isConfirmed ? prompt.CarryOutAsync(cancellationToken) : Task.CompletedTask);
+        if (store is not null && !plan.Forced)
+        {
+            await new SiteStoreMove(pipeline, _sessions, store, request).FollowAsync(cluster, isConfirmed, cancellationToken);
+        }
     }
 
     private static string Summary(OperationReport report) => report.Outcome switch

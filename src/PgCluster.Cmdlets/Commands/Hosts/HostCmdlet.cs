@@ -31,19 +31,9 @@ public abstract class HostCmdlet : MembershipCmdlet
         CmdletPipeline pipeline, HostOperation operation, string action, CancellationToken cancellationToken,
         bool isSevere = false, Func<object?>? result = null)
     {
-        var plan = await operation.PlanAsync(cancellationToken);
-        await new OperationPrompt(pipeline, operation, $"{action} cluster '{plan.Cluster}'")
-        {
-            IsResumable = true,
-            IsSevere = isSevere,
-            Result = report =>
-            {
-                // The sessions may have the hosts and certificates from before the operation.
-                _sessions.Open.Where(session => session.ConfigFile == operation.ConfigFile).ToList().ForEach(session => session.Reopen());
-                operation.Warnings.Select(check => check.InOneLine()).ToList().ForEach(pipeline.Warning);
-                return result?.Invoke() ?? report;
-            },
-        }.RunAsync(cancellationToken);
+        var prompt = await HostPrompt.PlanAsync(
+            pipeline, _sessions, operation, action, isSevere, report => result?.Invoke() ?? report, cancellationToken);
+        await prompt.RunAsync(cancellationToken);
     }
 
     private string FindFolder()

@@ -74,6 +74,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
 
     /// <summary>
     /// Keeps the primary and the standbys that already run on the hosts, and writes the configuration for them. No server is restarted.
+    /// A single server becomes the site <c>origin</c>, from which it can move to new hosts.
     /// </summary>
     [Parameter(Mandatory = true, ParameterSetName = "Adopt")]
     public SwitchParameter Adopt { get; set; }

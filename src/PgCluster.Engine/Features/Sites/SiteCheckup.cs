@@ -2,14 +2,12 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Sites;
 
-/// <summary>Checks that the remote site receives the WAL, and could replace the active one.</summary>
+/// <summary>Checks that the remote site receives the WAL, and that every agent knows its site.</summary>
 internal static class SiteCheckup
 {
-    public const string Quorum = "SiteQuorum";
-
     public static IEnumerable<PreflightCheck> Run(CheckupFacts facts) =>
     [
-        .. facts.Config.HasSites ? CheckQuorum(facts).Prepend(CheckLink(facts.View)).OfType<PreflightCheck>() : [],
+        .. (StoreChecks.FindLostSite(facts.View) ?? CheckLink(facts.View)) is { } link ? [link] : (PreflightCheck[])[],
         .. from node in facts.View.Nodes
            let known = node.Report?.Site?.Name ?? SiteConfig.Main
            where node.Report is not null && (known != node.Node.Site || (facts.Config.HasSites && node.Report.Site is null))
@@ -33,6 +31,10 @@ internal static class SiteCheckup
             _ when !nodes[false].Any(node => node.Answers) => Failed(
                 nodes[false], $"no agent of the active site {view.ActiveSite} responds",
                 $"if that site is lost, run Invoke-PgFailover -Site {site} -Force -AllowDataLoss"),
+            null when !nodes[false].Any(node => node.IsRunningPrimary)
+                && nodes[false].Select(node => node.Report?.Site?.AwaitedSite).OfType<string>().FirstOrDefault() is { } silent => Failed(
+                nodes[true], $"no node is elected, because too few agents of the site {silent} respond, and it may have the primary",
+                $"restore the link; if no move to {silent} was forced, run Invoke-PgFailover -Force"),
             null => new("Site", CheckStatus.Warning, $"no leader reports the lag of the site {site}", "check the primary first"),
             { IsReceiving: false } link => Failed(nodes[true], link.ToString(), remedy),
             var link when !nodes[true].Any(node => node.Answers) =>
@@ -42,21 +44,5 @@ internal static class SiteCheckup
 
         static PreflightCheck Failed(IEnumerable<NodeObservation> affected, string evidence, string remedy) =>
             new("Site", CheckStatus.Failed, evidence, remedy, Reason.AgentUnreachable) { Objects = [.. affected.Select(n => n.Name)] };
-    }
-
-    private static IEnumerable<PreflightCheck> CheckQuorum(CheckupFacts facts)
-    {
-        // HostLoss reports unknown members. A playground has one machine.
-        if (facts.StoreMembers is not [_, ..] members || facts.Config.Nodes.All(node => HostPort.IsLoopback(node.Host)))
-        {
-            yield break;
-        }
-
-        var critical = facts.Config.SiteNames
-            .Where(site => members.Count(member => facts.Config.SiteOfHost(member.Host) == site) * 2 >= members.Count).ToList();
-        yield return critical.Count == 0
-            ? new(Quorum, CheckStatus.Passed, "each site has less than half of the members of etcd on its hosts")
-            : new(Quorum, CheckStatus.Warning, $"the loss of the site {string.Join(" or ", critical)} would end the quorum of etcd",
-                "add a witness at a third place with Add-PgClusterNode -Install -Witness; if there is one, run Repair-PgCluster");
     }
 }

@@ -11,7 +11,7 @@ internal static class SiteMemberChecks
         { Site: { } site } => Agents(view, SiteConfig.Normalize(site)),
         _ when view.Nodes.All(node => node.Node.Site == SiteConfig.Main) => [],
         _ => [Refusal($"the site of {request.Name} is not specified",
-            $"add -Site {string.Join(" or -Site ", view.Nodes.Select(node => node.Node.Site).Distinct())}")],
+            $"add -Site {string.Join(" or -Site ", view.Nodes.Select(node => node.Node.Site).Union([SiteConfig.Main]).Take(2))}")],
     };
 
     public static IEnumerable<PreflightCheck> Set(ClusterView view, ClusterConfig config, NodeConfig node, string site) => site switch

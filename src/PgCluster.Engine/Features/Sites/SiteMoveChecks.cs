@@ -16,6 +16,11 @@ internal static class SiteMoveChecks
         yield return Standbys(view, next, request.Force);
         if (forced)
         {
+            foreach (var older in StoreChecks.FindOlderStores(view))
+            {
+                yield return older;
+            }
+
             yield return new("SiteLoss", CheckStatus.Warning,
                 (view.LastLeader, next.Postgres) is ({ Lsn: { } written } last, { Lsn: { } received } own) && own.Timeline == last.Timeline
                     ? Invariant($"{target} lacks {received.BytesBehind(written)} bytes of the WAL that {last.Node} recorded in etcd, ")

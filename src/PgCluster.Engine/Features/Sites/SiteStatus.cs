@@ -4,7 +4,17 @@ namespace PgCluster.Engine.Features.Sites;
 
 /// <param name="Name">The node's site in its agent's configuration.</param>
 /// <param name="Link">Null except on the leader of a cluster with two sites.</param>
-internal sealed record SiteStatus(string Name, bool IsRemote, SiteLink? Link);
+internal sealed record SiteStatus(string Name, bool IsRemote, SiteLink? Link)
+{
+    /// <summary>The etcd that the agent uses; null for the cluster's first.</summary>
+    public StoreLocation? Store { get; init; }
+
+    /// <summary>Why the agent has no current <see cref="StoreCopy"/>; null if it has one, or its site has etcd.</summary>
+    public string? CopyFault { get; init; }
+
+    /// <summary>The site without whose response this node cannot become the leader; null for none.</summary>
+    public string? AwaitedSite { get; init; }
+}
 
 /// <summary>The replication to the remote site, as the leader sees it.</summary>
 /// <param name="LagBytes">The WAL that no remote node has confirmed; null if the primary has neither a sender nor a slot for one.</param>

@@ -20,7 +20,7 @@ internal sealed class LeaseAdmission
     public LeaseAdmission(LeaseRequest request, AgentFacts agent)
     {
         (Request, _agent, _state) = (request, agent, request.State.Recording(_keys));
-        var obstacle = Refuse(Reason.PlanStale, ClusterIsOpen() ?? Mandate() ?? LeaseIsFree())
+        var obstacle = Refuse(Reason.PlanStale, ClusterIsOpen() ?? Mandate() ?? SiteIsInService() ?? LeaseIsFree())
             ?? Refuse(Reason.TargetNotEligible, DataIsCurrent() ?? CanBeFenced() ?? request.Findings?.CannotLead)
             ?? Refuse(Reason.OldPrimaryStillRunning, LastLeaderHasStopped());
         AwaitsFindings = obstacle is null && request.Findings is null
@@ -66,7 +66,7 @@ internal sealed class LeaseAdmission
             "its promotion is no longer pending",
         LeaseClaim.Election when _state.IsSuspended => "the cluster is in maintenance mode",
         LeaseClaim.Election when _state[StoreKeys.SuspendedNodes + Node] is not null => "it is out of service",
-        LeaseClaim.Election when _agent.RemoteSite is { } site => $"it is at the remote site {site}",
+        LeaseClaim.Election when _agent.IsRemote => $"it is at the remote site {_agent.Site}",
         LeaseClaim.Transfer or LeaseClaim.Force => OperationNamesNode(_state.Operation),
         _ => null,
     };
@@ -77,7 +77,20 @@ internal sealed class LeaseAdmission
             $"operation {Request.Operation?.Id} is no longer the cluster's current operation",
         _ when current.State != DecisionState.Running || current.Target != Node =>
             $"operation {current.Id} has state {current.State} and target {current.Target}",
-        _ when _agent.RemoteSite is { } site && current.Site != site => $"operation {current.Id} is not a move to the site {site}",
+        _ when _agent.IsRemote && current.Site != _agent.Site => $"operation {current.Id} is not a move to the site {_agent.Site}",
+        _ => null,
+    };
+
+    /// <summary>Without a witness, the members of a lost site's etcd form a quorum again when they return.</summary>
+    private string? SiteIsInService() => _state[StoreKeys.LostSite]?.Value switch
+    {
+        _ when _agent.IsStoreReplaced => "the other site has built a new etcd",
+        _ when Claim is LeaseClaim.Transfer or LeaseClaim.Force => null,
+
+        // No agent of the lost site has a copy of this etcd yet, so that site cannot have replaced it.
+        { } lost => lost == _agent.Site ? $"a forced move has replaced the site {lost}" : null,
+        _ when _agent.SilentSite is { } site && Server is not { Role: NodeRole.Primary, PostmasterPid: > 0 } =>
+            $"the site {site} does not respond, and may have the primary; if it has not, run Invoke-PgFailover -Force",
         _ => null,
     };
 

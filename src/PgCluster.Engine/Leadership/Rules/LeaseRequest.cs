@@ -59,8 +59,16 @@ internal sealed record AgentFacts
     /// <inheritdoc cref="Engine.Replication.CommitQuorum.RecordsAreOutdated"/>
     public required bool RecordsAreOutdated { get; init; }
 
-    /// <summary>This node's site if the last leader is at the other one; otherwise null.</summary>
-    public required string? RemoteSite { get; init; }
+    public required string Site { get; init; }
+
+    /// <summary>True if the last leader is at the other site.</summary>
+    public required bool IsRemote { get; init; }
+
+    /// <summary>The site that may have built a new etcd while this one was down, and has not denied that; null for none.</summary>
+    public required string? SilentSite { get; init; }
+
+    /// <summary>True once the other site has reported a newer etcd than this agent's.</summary>
+    public required bool IsStoreReplaced { get; init; }
 
     /// <summary>Why a primary with replaced data may still be running; null if none is.</summary>
     public required string? ReplacedPrimary { get; init; }

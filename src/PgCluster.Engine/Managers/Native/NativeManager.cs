@@ -45,9 +45,9 @@ internal sealed class NativeManager : IClusterManager
                             ? $"the software watchdog of the leader {leader.Node} is disarmed"
                             : outlook.Evidence),
                     "run Test-PgCluster again after automatic failover is enabled", Reason.NoEligibleCandidate),
-            { Winner: null } when facts.Config.Nodes.Count == 1 => new(
-                "Successor", CheckStatus.Warning, "the cluster has no standby", "add one with Add-PgClusterNode",
-                Reason.NoEligibleCandidate),
+            { Winner: null } when facts.View.Nodes.Count(node => !node.Node.IsRemote) == 1 => new(
+                "Successor", CheckStatus.Warning, $"the {(facts.Config.HasSites ? "active site" : "cluster")} has no standby",
+                "add one with Add-PgClusterNode", Reason.NoEligibleCandidate),
             { Winner: null } outlook => new(
                 "Successor", CheckStatus.Failed, $"an automatic failover could not promote any standby now: {outlook.Evidence}",
                 Remedies.ForNoCandidate(facts.View), Reason.NoEligibleCandidate),

@@ -20,7 +20,7 @@ internal static class PoolerCheckup
                 silent.ShutsDown
                     ? "wait until its last client has disconnected, then start it again"
                     : "start PgBouncer and its controller, or upgrade the controller; a planned failover has to pause this pooler",
-                Reason.PoolerUnreachable);
+                Reason.PoolerUnreachable) { Node = silent.Node };
         }
 
         foreach (var down in facts.View.Poolers.Where(p => p.Pooler is { State: PoolerState.Unreachable, ShutsDown: false }))

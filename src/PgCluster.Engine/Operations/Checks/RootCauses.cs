@@ -13,9 +13,9 @@ internal static class RootCauses
     // A cause precedes every cause that it can explain.
     private static readonly (string Name, string[] Consequences)[] Causes =
     [
+        (Site, ["StoreQuorum", "StoreEndpoint", "HostLoss", "SiteQuorum", "OnePrimary"]),
         ("StoreQuorum", ["StoreEndpoint", "OnePrimary", .. WithoutPrimary]),
         ("StoreSpace", ["Consensus", "Successor", "OneLeader"]),
-        (Site, ["StoreEndpoint", "HostLoss"]),
         ("AgentAnswers", ["OnePrimary", "ClusterPolicy", "PoolerAnswers", .. WithoutStandby]),
         ("ServerRuns", ["OnePrimary", "StandbyStreams", .. WithoutStandby]),
         ("NewSessions", ["OnePrimary", "StandbyStreams", "Consensus", ServingChecks.Databases]),

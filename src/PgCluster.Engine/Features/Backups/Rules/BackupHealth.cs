@@ -83,7 +83,8 @@ internal static class BackupHealth
         {
             ExpiryHoldKind.Restore => new(Name, now - restore?.Since > HoldLimit ? CheckStatus.Failed : CheckStatus.Warning, evidence,
                 "verify that you have the data that you need, and then run Complete-PgClusterRestore"),
-            ExpiryHoldKind.Unknown => new(Name, CheckStatus.Warning, evidence, "start or upgrade that agent, or remove the node"),
+            ExpiryHoldKind.Unknown =>
+                new(Name, CheckStatus.Warning, evidence, "start or upgrade that agent, or remove the node") { Node = hold.Node },
             _ when error is not null =>
                 new(Name, CheckStatus.Warning, $"could not remove the expired backups: {error}", "check the access to the repository"),
             _ => new(Name, CheckStatus.Passed, evidence),

@@ -70,7 +70,7 @@ internal static class ExpiryRule
         { Backup.Recovery: RecoveryPurposes.Restore } or { Backup.HasReplacedData: true } or { Job.Kind: JobKinds.Restore } =>
             new(ExpiryHoldKind.Restore, $"the restore on {node.Name} has not been completed"),
         { Backup: null or { HasReplacedData: null } } =>
-            new(ExpiryHoldKind.Unknown, $"the agent of {node.Name} does not report whether it runs a recovery"),
+            new(ExpiryHoldKind.Unknown, $"the agent of {node.Name} does not report whether it runs a recovery", node.Name),
         { Backup.Recovery: { } purpose } => new(ExpiryHoldKind.Recovery, $"{node.Name} runs a {purpose}"),
 
         // A rewind and a start read archived WAL, and a base backup may come from the repository.
@@ -82,7 +82,8 @@ internal static class ExpiryRule
 /// <param name="Backup">Null when the node's agent does not respond, or has no repository.</param>
 internal sealed record RepositoryUser(string Name, NodeBackupState? Backup, NodeJob? Job);
 
-internal sealed record ExpiryHold(ExpiryHoldKind Kind, string Cause);
+/// <param name="Node">The node whose state is unknown; null for the other kinds.</param>
+internal sealed record ExpiryHold(ExpiryHoldKind Kind, string Cause, string? Node = null);
 
 /// <summary>In order of precedence.</summary>
 internal enum ExpiryHoldKind

@@ -1,0 +1,26 @@
+using PgCluster.Cmdlets;
+using PgCluster.Hosts;
+
+namespace PgCluster.Commands;
+
+/// <summary>Creates the <see cref="OperationPrompt"/> of an operation on hosts.</summary>
+internal static class HostPrompt
+{
+    /// <param name="action">The beginning of the title, which ends with the cluster.</param>
+    /// <param name="result">What the run returns; null for nothing.</param>
+    public static async Task<OperationPrompt> PlanAsync(
+        CmdletPipeline pipeline, RunspaceSessions sessions, HostOperation operation, string action, bool isSevere,
+        Func<OperationReport, object?> result, CancellationToken cancellationToken) =>
+        new(pipeline, operation, $"{action} cluster '{(await operation.PlanAsync(cancellationToken)).Cluster}'")
+        {
+            IsResumable = true,
+            IsSevere = isSevere,
+            Result = report =>
+            {
+                // The sessions may have the hosts and certificates from before the operation.
+                sessions.Open.Where(session => session.ConfigFile == operation.ConfigFile).ToList().ForEach(session => session.Reopen());
+                operation.Warnings.Select(check => check.InOneLine()).ToList().ForEach(pipeline.Warning);
+                return result(report);
+            },
+        };
+}

@@ -1,0 +1,72 @@
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Engine.Features.Sites;
+
+/// <summary>Checks that all use the same etcd, and that either site could continue without the other.</summary>
+internal static class StoreChecks
+{
+    public const string Quorum = "SiteQuorum";
+    public const string Epoch = "StoreEpoch";
+
+    /// <summary>Null unless the caller's configuration names an etcd that a forced move has replaced.</summary>
+    public static PreflightCheck? FindNewerStore(ClusterView view) =>
+        view.Nodes.FirstOrDefault(node => EpochOf(node) > view.StoreEpoch) is not { } newer ? null : new(
+            Epoch, CheckStatus.Failed, $"the agent of {newer.Name} uses a newer etcd than this configuration, since a forced move",
+            "use the cluster directory from which that move was run, or export this credential again", Reason.InvalidConfiguration);
+
+    /// <summary>The agents that could still elect a leader in the replaced etcd.</summary>
+    public static IEnumerable<PreflightCheck> FindOlderStores(ClusterView view) =>
+        from node in view.Nodes
+        where EpochOf(node) < view.StoreEpoch
+        select new PreflightCheck(
+            Epoch, CheckStatus.Failed, $"the agent of {node.Name} still uses the etcd that a forced move has replaced",
+            "restore the link between the sites, or power that host off; if the move was interrupted, repeat it", Reason.SplitBrain)
+        { Node = node.Name };
+
+    /// <summary>Null unless etcd is lost together with its site.</summary>
+    public static PreflightCheck? FindLostSite(ClusterView view) =>
+        view is not { Store.HasQuorum: false, StoreSite: { } site } || view.Nodes.Any(node => node.Node.Site == site && node.Answers)
+            ? null
+            : new(RootCauses.Site, CheckStatus.Failed, $"neither etcd nor an agent of the site {site} responds",
+                $"if that site is lost, run Invoke-PgFailover -Site {view.Nodes.First(node => node.Node.Site != site).Node.Site} "
+                    + "-Force -AllowDataLoss with the cluster directory",
+                Reason.NoQuorum) { Objects = [.. view.Nodes.Where(node => node.Node.Site == site).Select(node => node.Name)] };
+
+    /// <summary>Null if the members are unknown, which HostLoss reports, or on the one machine of a playground.</summary>
+    public static PreflightCheck? CheckPlacement(CheckupFacts facts)
+    {
+        if (facts.StoreMembers is not [_, ..] members || facts.Config.Nodes.All(node => HostPort.IsLoopback(node.Host)))
+        {
+            return null;
+        }
+
+        var critical = facts.Config.SiteNames
+            .Where(site => members.Count(member => facts.Config.SiteOfHost(member.Host) == site) * 2 >= members.Count).ToList();
+        return critical switch
+        {
+            [] => new(Quorum, CheckStatus.Passed, "each site has less than half of the members of etcd on its hosts"),
+            [var site] when site == facts.View.StoreSite => CheckWithoutWitness(facts.View, site),
+            _ => new(Quorum, CheckStatus.Warning, $"the loss of the site {string.Join(" or ", critical)} would end the quorum of etcd",
+                "add a node or a witness with Add-PgClusterNode -Install; if there are three hosts, run Repair-PgCluster"),
+        };
+    }
+
+    private static PreflightCheck CheckWithoutWitness(ClusterView view, string site)
+    {
+        var reserve = view.Nodes.Where(node => node.Node.Site != site).ToList();
+        var (other, reports) = (reserve[0].Node.Site, reserve.Select(node => node.Report?.Site).OfType<SiteStatus>().ToList());
+        var dependence = $"the primary at the site {other} depends on the link, because etcd is at the site {site}";
+        return reports switch
+        {
+            _ when view.ActiveSite == other && reserve.Count > 1 => new(Quorum, CheckStatus.Failed, dependence, "run Repair-PgCluster"),
+            _ when view.ActiveSite == other => new(
+                Quorum, CheckStatus.Warning, dependence, $"move the primary with Invoke-PgFailover -Site {site}, or add nodes at {other}"),
+            [] => new(Quorum, CheckStatus.Warning, $"no agent of the site {other} reports its copy of etcd", "check those agents first"),
+            _ when reports.TrueForAll(report => report.CopyFault is not null) =>
+                new(Quorum, CheckStatus.Failed, $"the site {other} has no copy of etcd: {reports[0].CopyFault}", "run Update-PgCluster"),
+            _ => new(Quorum, CheckStatus.Passed, $"etcd is at the active site, and the site {other} has a copy of its keys"),
+        };
+    }
+
+    private static int? EpochOf(NodeObservation node) => node.Report is null ? null : node.Report.Site?.Store?.Epoch ?? 1;
+}

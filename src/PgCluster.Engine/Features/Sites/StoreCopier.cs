@@ -1,0 +1,87 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Sites;
+
+/// <summary>Keeps a <see cref="StoreCopy"/> on the disk of a node whose site has no quorum of etcd.</summary>
+internal sealed class StoreCopier(NodeContext node, ISiteHost host)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    // The leader records its position in every round. That alone is saved only this often, and as soon as etcd falls silent.
+    private static readonly TimeSpan PositionInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(3);
+
+    private readonly Lock _sync = new();
+    private Dictionary<string, string> _keys = [];
+    private (long Revision, DateTimeOffset At, long Clock) _heard;
+    private (long Revision, long Clock) _saved;
+    private bool _isUrgent;
+
+    /// <summary>Why this node has no current copy; null if it has one.</summary>
+    public string? Fault { get; private set; } = "no copy has been saved yet";
+
+    public void Apply(StoreEvent change)
+    {
+        lock (_sync)
+        {
+            _heard = (change.Revision, node.Time.GetUtcNow(), node.Time.GetTimestamp());
+            switch (change)
+            {
+                case StoreEvent.Current current:
+                    (_keys, _isUrgent) = (current.Range.Entries.Where(IsCopied).ToDictionary(e => e.Key, e => e.Value), true);
+                    break;
+                case StoreEvent.Put { Entry: var entry } when IsCopied(entry):
+                    _keys[entry.Key] = entry.Value;
+                    _isUrgent |= entry.Key != StoreKeys.LastLeader;
+                    break;
+                case StoreEvent.Put { Entry.Key: var key }:
+                    _isUrgent |= _keys.Remove(key);
+                    break;
+                case StoreEvent.Delete { Key: var key }:
+                    _isUrgent |= _keys.Remove(key);
+                    break;
+            }
+        }
+    }
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await Task.Delay(node.Time.AlignToTick(Interval), node.Time, cancellationToken);
+            try
+            {
+                if (node.State is { Leader: not null } state && state[StoreKeys.LostSite] is { } lost)
+                {
+                    await node.Store.CommitAsync([state.Unchanged(lost.Key)], [new StoreOperation.Delete(lost.Key)], cancellationToken);
+                }
+
+                if (TakeDueCopy() is { } copy)
+                {
+                    await host.SaveAsync(copy, cancellationToken);
+                    (_saved, Fault) = ((copy.Revision, node.Time.GetTimestamp()), null);
+                }
+            }
+            catch (PgClusterException e)
+            {
+                Fault = e.Message;
+            }
+        }
+    }
+
+    private static bool IsCopied(StoreEntry entry) => !entry.IsLeased && entry.Key != StoreKeys.LeaderHeartbeat;
+
+    /// <summary>An emptied etcd must not replace the last copy, and the admission relies on there being none of a lost site.</summary>
+    private StoreCopy? TakeDueCopy()
+    {
+        lock (_sync)
+        {
+            var isDue = _isUrgent || Fault is not null || (_heard.Revision != _saved.Revision
+                && (node.Time.GetElapsedTime(_heard.Clock) > Silence || node.Time.GetElapsedTime(_saved.Clock) > PositionInterval));
+            _isUrgent = false;
+            return isDue && _keys.ContainsKey(StoreKeys.Cluster) && !_keys.ContainsKey(StoreKeys.LostSite)
+                ? new(node.Config.Etcd.Epoch, _heard.Revision, _heard.At, new Dictionary<string, string>(_keys))
+                : null;
+        }
+    }
+}

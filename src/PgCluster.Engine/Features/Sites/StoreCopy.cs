@@ -1,0 +1,29 @@
+namespace PgCluster.Engine.Features.Sites;
+
+/// <summary>The permanent keys of etcd, from which the other site builds a new etcd after the loss of this one.</summary>
+/// <param name="At">When the agent last heard from etcd.</param>
+internal sealed record StoreCopy(int Epoch, long Revision, DateTimeOffset At, IReadOnlyDictionary<string, string> Keys) : IJsonRecord
+{
+    // The lost site may have failed over since. pg_rewind does nothing between two timelines with the same number.
+    private const int SkippedTimelines = 32;
+
+    // etcd limits the size of a transaction, and an entry of the history can be large.
+    private const int KeysPerWrite = 16;
+
+    public LastLeader? ReadLastLeader() => LastLeader.FromJson(Keys.GetValueOrDefault(StoreKeys.LastLeader));
+
+    /// <summary>Fills an etcd that no daemon uses yet.</summary>
+    public async Task LoadAsync(IClusterStore store, string lostSite, CancellationToken cancellationToken)
+    {
+        var keys = new Dictionary<string, string>(Keys) { [StoreKeys.LostSite] = lostSite };
+        if (ReadLastLeader() is { } last)
+        {
+            keys[StoreKeys.LastLeader] = (last with { ReplacedTimeline = LastLeader.NextTimeline(0, last) + SkippedTimelines }).ToJson();
+        }
+
+        foreach (var batch in keys.Chunk(KeysPerWrite))
+        {
+            await store.CommitAsync([], [.. batch.Select(key => new StoreOperation.Put(key.Key, key.Value))], cancellationToken);
+        }
+    }
+}

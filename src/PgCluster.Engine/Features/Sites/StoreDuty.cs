@@ -1,0 +1,60 @@
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Sites;
+
+/// <summary>Keeps two sites from having two leaders when etcd is at one of them, and the other can build a new etcd.</summary>
+internal sealed class StoreDuty(NodeContext node, NodeStepDown stepDown) : NodeDuty
+{
+    // A site that has had a leader this recently is running, and its failovers must not depend on the link.
+    private static readonly TimeSpan HeartbeatMemory = TimeSpan.FromMinutes(1);
+
+    private readonly StoreFollower _follower = new(node.Config, node.Peers, node.Time);
+    private (long? Revision, long? ChangedAt) _heartbeat;
+    private ISiteHost _host = null!;
+    private StoreCopier? _copier;
+    private volatile bool _isReplaced;
+
+    public override IEnumerable<(string Name, Func<CancellationToken, Task> RunAsync)> Loops => _copier is null
+        ? [("newer etcd", FollowAsync)]
+        : [("newer etcd", FollowAsync), ("copy of etcd", _copier.RunAsync), node.Watch("/", _copier.Apply, isPrefix: true)];
+
+    private string? SilentSite =>
+        _heartbeat.ChangedAt is { } at && node.Time.GetElapsedTime(at) < HeartbeatMemory ? null : _follower.SilentSite;
+
+    public void Attach(ISiteHost host) => (_host, _copier) = (host, node.Self.Site == node.Config.StoreSite ? null : new(node, host));
+
+    /// <summary>Only a change proves a running leader, because the key outlives a power cut.</summary>
+    public override void Observe(ClusterState state)
+    {
+        var revision = state.Heartbeat?.ModRevision ?? 0;
+        _heartbeat = (revision, revision > _heartbeat.Revision ? node.Time.GetTimestamp() : _heartbeat.ChangedAt);
+    }
+
+    public override AgentFacts AddTo(AgentFacts facts) => facts with { SilentSite = SilentSite, IsStoreReplaced = _isReplaced };
+
+    public override NodeReport AddTo(NodeReport report) => report with
+    {
+        Site = report.Site! with
+        {
+            CopyFault = _copier?.Fault,
+            AwaitedSite = node.State is { Leader: null } state && state[StoreKeys.LostSite] is null ? SilentSite : null,
+        },
+    };
+
+    /// <summary>An agent reports the new epoch only after its restart, so that report proves that its primary has stopped.</summary>
+    private async Task FollowAsync(CancellationToken cancellationToken)
+    {
+        var successor = await _follower.WaitForSuccessorAsync(cancellationToken);
+        _isReplaced = true;
+        using (await node.EnterAsync(cancellationToken))
+        {
+            if (node.Lease.IsHeld || node.Status is { Role: NodeRole.Primary, PostmasterPid: > 0 })
+            {
+                await stepDown.RunAsync("a forced move has replaced this site's etcd");
+            }
+        }
+
+        _host.MoveTo(successor);
+    }
+}

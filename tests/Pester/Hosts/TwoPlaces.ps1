@@ -1,0 +1,84 @@
+# Two sites without a witness: etcd follows a planned move, and a forced move builds a new one.
+. "$PSScriptRoot/SiteLink.ps1"
+
+function Get-Writable([string[]] $Names) {
+    @($Names | Where-Object { (Get-Output { ssh $_ 'cd /; runuser -u postgres -- psql -XAtc "SELECT pg_is_in_recovery()"' }) -eq 'f' })
+}
+
+function Write-Phase([string] $Name) { Write-Information $Name -InformationAction Continue }
+
+$ConfirmPreference = 'None'
+$main, $remote = ('pg01', 'pg02', 'pg03'), ('pg04', 'pg05', 'pg06')
+Mount-Repository
+bed boot @main @remote
+$null = New-PgCluster shop -Node $main -AllowFrom 10.0.0.0/24 -VirtualAddress 10.0.0.10 -BackupRepository /mnt/backup/shop
+Install-Application
+$routes = [ordered]@{ main = Get-Uri 10.0.0.10; b = Get-Uri 10.0.0.20 }
+$null = Add-PgClusterNode pg04 -Install -Site b
+Add-Content shop/cluster.toml '[[sites]]', 'name = "b"', 'virtual_address = "10.0.0.20"'
+$null = 'pg05', 'pg06' | ForEach-Object { Add-PgClusterNode $_ -Install -Site b }
+$seen.Added = @{ Members = Get-EtcdMember; Problems = @(Get-Problem) }
+
+$seen.Moves = Measure-Client $routes {
+    $seen.Members = foreach ($site in 'b', 'b', 'main') {
+        Write-Phase "a planned move to $site"
+        $reports = @(Invoke-PgFailover -Site $site)
+        Wait-Healthy
+        "$($reports.Kind): $(Get-EtcdMember)"
+    }
+}
+$seen.Drift = @(Get-Drift) + @($remote | ForEach-Object { ssh $_ 'pgrep -x etcd || true' })
+
+Write-Phase 'a power cut of the active site'
+$null = Invoke-AsPostgres 'CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1)'
+Start-Sleep 2
+Set-Link -Cut
+$null = Invoke-AsPostgres 'INSERT INTO orders VALUES (2), (3)'
+$last = (Get-PgCluster).Primary
+bed cut @main
+$seen.Lost = @{ Remedy = @(Get-Cause)[0].Remedy; Refusal = "$(Get-ErrorOf { Invoke-PgFailover -Site b -Force })" }
+$seen.ForcedSeconds = (Measure-Command { $seen.Forced = Invoke-PgFailover -Site b -Force -AllowDataLoss; Wait-Write $routes.b }).TotalSeconds
+$seen.Forced = "$($seen.Forced.Kind) $($seen.Forced.Outcome): $($seen.Forced.Steps | ForEach-Object { "$($_.Name) $($_.ElapsedSeconds)" })"
+$seen.Kept = @{
+    Orders   = Invoke-AsPostgres 'SELECT id FROM orders'
+    Settings = @(Get-PgClusterSetting archive_timeout).Value | Select-Object -Unique
+    History  = (Get-PgClusterHistory).Kind
+}
+
+Write-Phase 'the return of that site'
+$seen.Return = Measure-Client @{ b = $routes.b } {
+    bed boot @main
+    Start-Sleep 25
+    $seen.WritableWithoutLink = Get-Writable $main
+    $seen.ListedFirst = Get-Output { psql -XAtc 'SELECT pg_is_in_recovery()' ($routes.main -replace '10.0.0.10:6432', '$0,10.0.0.20:6432') }
+    Set-Link
+}
+Wait-Write $routes.main
+$seen.LostWrites = @(Get-PgLostWrite -Node $last | Where-Object Table -Match orders | ForEach-Object { $_.NewValues['id'] })
+$null = Update-PgCluster
+$seen.Updated = @(Get-Problem) + @(Get-Drift) + @($main | ForEach-Object { ssh $_ 'pgrep -x etcd || true' })
+
+Write-Phase 'a forced move while the active site runs'
+Set-Link -Cut
+Hide-Host $remote
+$seen.Running = "$((Invoke-PgFailover -Site main -Force -AllowDataLoss).Outcome)"
+Wait-Write $routes.main
+ip neighbour flush dev br0 nud permanent
+$seen.BehindCut = Get-Writable $remote
+Set-Link
+$seen.StopSeconds = (Measure-Command { Wait-Until { -not (Get-Writable $seen.BehindCut) } 'the old primary to stop' }).TotalSeconds
+Wait-Healthy
+$seen.Rewound = @(Get-PgClusterHistory | Where-Object Kind -EQ rejoin | Select-Object -First 3).Why
+$null = Update-PgCluster
+
+Write-Phase 'a power cut without a move'
+Set-Link -Cut
+bed cut @main
+bed boot @main
+Start-Sleep 25
+$seen.Waiting = @{ Writable = Get-Writable $main }
+Hide-Host $remote
+$seen.Waiting.Remedy = @(Get-Cause)[0].Remedy
+Set-Link
+Wait-Write $routes.b
+$seen.Resumed = (Get-PgCluster).ActiveSite

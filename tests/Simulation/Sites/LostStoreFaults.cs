@@ -1,0 +1,147 @@
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Faults;
+
+namespace PgCluster.Tests.Simulation.Sites;
+
+/// <summary>The loss of the active site together with its etcd, in a cluster without a witness.</summary>
+internal static class LostStoreFaults
+{
+    public static IEnumerable<Fault> All => new[]
+    {
+        Fault.Sequence("site-and-etcd-replaced", ReplaceLostSiteAsync), Fault.Sequence("running-site-replaced", ReplaceRunningSiteAsync),
+        Fault.Sequence("site-and-etcd-return", ReturnAsync), Fault.Sequence("site-returns-during-its-replacement", RaceAsync),
+    }.Select(fault => fault with { Applies = setup => setup.Config.StoreSite is not null, Weight = 8 });
+
+    /// <summary>The lost site returns in any order, at first without the link. The oracles verify that it does not write.</summary>
+    private static async Task ReplaceLostSiteAsync(Scene scene)
+    {
+        var (cluster, link) = (scene.Cluster, new SiteLink(scene.Cluster));
+        await WhileOffAsync(scene, async () =>
+        {
+            link.Cut();
+            await scene.WaitAsync(Seconds(8), Seconds(20));
+            await ForceAsync(scene, link);
+            await scene.WaitAsync(Ms(10), Seconds(15));
+        });
+        await scene.WaitAsync(Ms(10), Seconds(120));
+        link.Heal();
+        await scene.WaitAsync(Seconds(10), Seconds(11));
+        Require(scene, link.Behind.TrueForAll(node => node.Agent?.Config.Etcd.Epoch == cluster.Stores.Declared.Epoch), "old etcd in use");
+    }
+
+    /// <summary>The documented limit: the site writes behind a cut link, and fails over twice.</summary>
+    private static async Task ReplaceRunningSiteAsync(Scene scene)
+    {
+        var (cluster, link) = (scene.Cluster, new SiteLink(scene.Cluster));
+        link.Cut();
+        await scene.WaitAsync(Seconds(8), Seconds(20));
+        cluster.Ledger.Abandoned.AddRange(link.Behind.Select(node => node.Server));
+        await ForceAsync(scene, link);
+        for (var crashes = 0; crashes < 2; crashes++)
+        {
+            link.Behind.Find(node => node.Server.AcceptsWrites)?.Server.Kill("by the fault");
+            await scene.WaitAsync(Seconds(40), Seconds(50));
+            Require(scene, link.Behind.Exists(node => node.Server.AcceptsWrites), "the cut has prevented a failover");
+        }
+
+        link.Heal();
+        await scene.World.Outside.After(Seconds(10));
+        cluster.Ledger.Abandoned.Clear();
+    }
+
+    /// <summary>No move is forced. The site starts as soon as it reaches the other one, and not before.</summary>
+    private static async Task ReturnAsync(Scene scene)
+    {
+        var link = new SiteLink(scene.Cluster);
+        await WhileOffAsync(scene, async () =>
+        {
+            link.Cut();
+            await scene.HoldAsync();
+        });
+        await scene.WaitAsync(Seconds(30), Seconds(90));
+        Require(scene, scene.Cluster.Primary is null, "a site has started although the other one may have the primary");
+        link.Heal();
+    }
+
+    /// <summary>The site returns with the link, at any moment after the plan has found it down.</summary>
+    private static async Task RaceAsync(Scene scene)
+    {
+        var (cluster, remote, move) = (scene.Cluster, scene.Cluster.Remote, Task.CompletedTask);
+        await WhileOffAsync(scene, async () =>
+        {
+            await scene.WaitAsync(Seconds(8), Seconds(9));
+            move = MoveAsync();
+        });
+        await move;
+
+        async Task MoveAsync()
+        {
+            await scene.WaitAsync(Ms(100), Seconds(30));
+
+            // Until its agents have asked, the returning site may still be the active one.
+            cluster.Ledger.Abandoned.AddRange(cluster.Active.Select(node => node.Server));
+            await StoreMoves.ReplaceAsync(cluster, remote, []);
+            cluster.Ledger.PrimaryOpened += OnOpened;
+            await FailOverAsync(scene, remote[0].Site);
+            cluster.Ledger.PrimaryOpened -= OnOpened;
+        }
+
+        void OnOpened(Postgres.Server primary) => cluster.Ledger.Abandoned.Clear();
+    }
+
+    private static Task WhileOffAsync(Scene scene, Func<Task> meanwhile)
+    {
+        var etcd = scene.Cluster.Etcd;
+        etcd.Host.Freeze();
+        return SiteFaults.WhileOffAsync(scene, scene.Cluster.Active, async () =>
+        {
+            await meanwhile();
+            scene.World.Outside.Post(scene.Dice.Spread(Ms(1), Seconds(20)), () =>
+            {
+                etcd.ExtendLeases();
+                etcd.Host.Thaw();
+            });
+        });
+    }
+
+    /// <summary>The operator may reach only half of the nodes. The others learn of the new etcd from those.</summary>
+    private static async Task ForceAsync(Scene scene, SiteLink link)
+    {
+        var remote = scene.Dice.Shuffle(scene.Cluster.Remote);
+        await StoreMoves.ReplaceAsync(scene.Cluster, remote[..scene.Dice.Between((remote.Length + 1) / 2, remote.Length)], link.Far);
+        link.AddNear(scene.Cluster.Etcd.Host);
+        await FailOverAsync(scene, remote[0].Site);
+    }
+
+    private static async Task FailOverAsync(Scene scene, string site)
+    {
+        var (request, outcome) = (new FailoverRequest { Site = site, Force = true, AllowDataLoss = true }, (OperationOutcome?)null);
+        for (var end = scene.World.Now + Seconds(60); outcome != OperationOutcome.Succeeded && scene.World.Now < end;)
+        {
+            outcome = await scene.Cluster.Operator.FailOverAsync(request);
+            await scene.World.Outside.After(Ms(500));
+        }
+
+        scene.ExpectSuccess("a forced move", outcome);
+    }
+
+    private static void Require(Scene scene, bool holds, string failure) => SiteScenarios.Require(scene, holds, failure);
+
+    /// <summary>The link between the active site with its etcd, and the remote site with the operator.</summary>
+    private sealed class SiteLink(SimulatedCluster cluster)
+    {
+        private readonly List<Host> _near = [.. cluster.Remote.Select(node => node.Host), cluster.Operator.Host];
+
+        public List<Node> Behind { get; } = cluster.Active;
+
+        public Host[] Far { get; } = [.. cluster.Active.Select(node => node.Host), cluster.Etcd.Host];
+
+        public void AddNear(Host host) => _near.Add(host);
+
+        public void Cut() => Each(cluster.World.Network.Cut);
+
+        public void Heal() => Each(cluster.World.Network.Heal);
+
+        private void Each(Action<Host, Host> change) => _near.ForEach(near => Array.ForEach(Far, far => change(far, near)));
+    }
+}
