@@ -145,7 +145,7 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
         _cutter.LoseResponses();
         var last = await Store.PutAsync("/k", "last", lease, Token);
 
-        Assert.Equal(new StoreEntry("/k", "last", created, last, 4), await Store.GetAsync("/k", Token));
+        Assert.Equal(new StoreEntry("/k", "last", created, last, 4) { IsLeased = true }, await Store.GetAsync("/k", Token));
     }
 
     public async ValueTask DisposeAsync()
