@@ -53,9 +53,11 @@ public sealed class RestoreCommandTests : IAsyncDisposable
         }
     }
 
-    [Fact]
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
     [Trait("Run", "all")]
-    public async Task A_crashed_standby_with_diverged_WAL_does_not_adopt_the_timeline_of_the_archive()
+    public async Task A_crashed_standby_with_diverged_WAL_does_not_adopt_a_later_timeline(bool hasFetchedHistory)
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
         var archive = Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal");
@@ -63,10 +65,15 @@ public sealed class RestoreCommandTests : IAsyncDisposable
         await _lab.DivergeAsync("pg03");
         await _lab["pg03"].Process.KillAsync(Token);
         await _lab["pg01"].Process.KillAsync(Token);
+        var history = Path.Combine(_lab.Options("pg03").DataDirectory, "pg_wal", "00000002.history");
+        if (hasFetchedHistory)
+        {
+            await _lab.QueryAsync("pg02", $"COPY (SELECT) TO PROGRAM 'cp {archive}/00000002.history {history}'");
+        }
 
         await _lab["pg03"].Process.StartAsync(Token);
 
-        Assert.False(File.Exists(Path.Combine(_lab.Options("pg03").DataDirectory, "pg_wal", "00000002.history")));
+        Assert.False(File.Exists(history));
         var situation = await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token);
         Assert.Equal(1, situation.Node.History.Timeline);
     }

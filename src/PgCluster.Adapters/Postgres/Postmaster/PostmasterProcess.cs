@@ -55,8 +55,9 @@ internal sealed class PostmasterProcess(
         var began = server.Time.GetTimestamp();
         if (await IsCrashedStandbyAsync(cancellationToken))
         {
-            // It would adopt the archive's latest timeline, and still replay its own WAL past the point where that timeline begins.
+            // It would adopt the latest timeline in pg_wal or the archive, and still replay its own WAL past the start of that timeline.
             // It could then never stream, although it reports the primary's timeline.
+            server.SkippedTimelines.RemoveUnreached();
             await restore.SuspendForStartAsync(cancellationToken);
         }
 
