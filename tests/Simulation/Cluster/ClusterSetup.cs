@@ -71,7 +71,10 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         (1, _) => config with { Leader = config.Leader with { Failsafe = !config.Leader.Failsafe } },
         (2, _) => config with { Leader = config.Leader with { StandbyLease = Seconds(dice.Pick(0, 1, 3)) } },
         (3, _) => config with { Failover = config.Failover with { Mode = FailoverMode.Manual } },
-        (4, SynchronousMode.Availability) => config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Protection } },
+
+        // In mode protection, a primary that is alone at its site rightly commits nothing.
+        (4, SynchronousMode.Availability) when config.Nodes.CountBy(node => node.Site).All(site => site.Value > 1) =>
+            config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Protection } },
         (4, SynchronousMode.Protection) => config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Availability } },
         _ => config with { Leader = config.Leader with { Ttl = Seconds(dice.Pick(6, 20, 30)) } },
     };

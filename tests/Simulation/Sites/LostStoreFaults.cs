@@ -32,7 +32,7 @@ internal static class LostStoreFaults
     /// <summary>The documented limit: the site writes behind a cut link, and fails over twice.</summary>
     private static async Task ReplaceRunningSiteAsync(Scene scene)
     {
-        var (cluster, link) = (scene.Cluster, new SiteLink(scene.Cluster));
+        var (cluster, link, old) = (scene.Cluster, new SiteLink(scene.Cluster), scene.Cluster.Etcd);
         link.Cut();
         await scene.WaitAsync(Seconds(8), Seconds(20));
         cluster.Ledger.Abandoned.AddRange(link.Behind.Select(node => node.Server));
@@ -44,8 +44,13 @@ internal static class LostStoreFaults
             Require(scene, link.Behind.Exists(node => node.Server.AcceptsWrites), "the cut has prevented a failover");
         }
 
-        link.Heal();
+        // The primary's host may be the first that reaches the other site.
+        var primary = link.Behind.Find(node => node.Server.AcceptsWrites)!;
+        link.Heal(primary.Host);
+        await scene.World.Outside.After(scene.Dice.Between(Ms(1), Seconds(10)));
+        link.Heal([.. link.Far.Except([primary.Host])]);
         await scene.World.Outside.After(Seconds(10));
+        Require(scene, LastLeader.FromJson(old.Get(StoreKeys.LastLeader)!.Value)!.Node == primary.Name, "an election in the replaced etcd");
         cluster.Ledger.Abandoned.Clear();
     }
 
@@ -138,10 +143,12 @@ internal static class LostStoreFaults
 
         public void AddNear(Host host) => _near.Add(host);
 
-        public void Cut() => Each(cluster.World.Network.Cut);
+        public void Cut() => Each(Far, cluster.World.Network.Cut);
 
-        public void Heal() => Each(cluster.World.Network.Heal);
+        public void Heal() => Heal(Far);
 
-        private void Each(Action<Host, Host> change) => _near.ForEach(near => Array.ForEach(Far, far => change(far, near)));
+        public void Heal(params Host[] hosts) => Each(hosts, cluster.World.Network.Heal);
+
+        private void Each(Host[] hosts, Action<Host, Host> change) => _near.ForEach(near => Array.ForEach(hosts, far => change(far, near)));
     }
 }

@@ -8,6 +8,7 @@ internal sealed class StoreDuty(NodeContext node, NodeStepDown stepDown) : NodeD
 {
     // A site that has had a leader this recently is running, and its failovers must not depend on the link.
     private static readonly TimeSpan HeartbeatMemory = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan RecordTimeout = TimeSpan.FromSeconds(1);
 
     private readonly StoreFollower _follower = new(node.Config, node.Peers, node.Time);
     private (long? Revision, long? ChangedAt) _heartbeat;
@@ -47,6 +48,7 @@ internal sealed class StoreDuty(NodeContext node, NodeStepDown stepDown) : NodeD
     {
         var successor = await _follower.WaitForSuccessorAsync(cancellationToken);
         _isReplaced = true;
+        await RecordReplacementAsync(cancellationToken);
         using (await node.EnterAsync(cancellationToken))
         {
             if (node.Lease.IsHeld || node.Status is { Role: NodeRole.Primary, PostmasterPid: > 0 })
@@ -56,5 +58,19 @@ internal sealed class StoreDuty(NodeContext node, NodeStepDown stepDown) : NodeD
         }
 
         _host.MoveTo(successor);
+    }
+
+    /// <summary>The other agents may see the epoch later than the end of the lease, and would then elect a leader in this etcd.</summary>
+    private async Task RecordReplacementAsync(CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(RecordTimeout, node.Time, cancellationToken);
+        try
+        {
+            await node.Store.PutAsync(StoreKeys.LostSite, node.Config.StoreSite!, null, limit.Token);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            // Stopping the primary is more urgent, and an etcd without a quorum admits no leader either.
+        }
     }
 }
