@@ -175,7 +175,8 @@ internal static class ElectionRule
     {
         string[] names = [.. situation.Nodes.Select(n => n.Name)];
         var policies = situation.Synchronous?.InForce.Where(p => p.Count > 0).ToArray() ?? [];
-        return policies.Length == 0 || policies.Any(p => p.Primary == node.Name || p.Members(names).Contains(node.Name))
+        return policies.Length == 0 || situation.Synchronous!.InForce.Any(p => p.Primary == node.Name)
+            || policies.Any(p => p.Members(names).Contains(node.Name))
             ? null
             : $"is not one of the synchronous standbys of {policies[0].Primary} ({string.Join(", ", policies[0].Members(names))})";
     }

@@ -57,6 +57,20 @@ public sealed class ElectionRuleTests
     }
 
     [Fact]
+    public void A_leader_that_was_lost_before_its_promotion_is_elected_although_it_has_never_been_a_synchronous_standby()
+    {
+        var earlier = SynchronousList.Parse("ANY 1 (pg03)").Of("pg02", 1).EndedAt(new(1, new Lsn(1000)));
+        var situation = Situation("pg01@1/1000 pg02@1/1000 pg03@1/1000", "") with
+        {
+            Mode = SynchronousMode.Availability,
+            LastLeader = Lost with { Timeline = 2 },
+            Synchronous = SynchronousList.None.Of("pg01", 2).Before(earlier),
+        };
+
+        Assert.Equal(["pg01"], Ranked(situation));
+    }
+
+    [Fact]
     public void Weight_then_another_failure_domain_then_name_decide_between_equals()
     {
         var situation = Situation("pg02@1/900 pg03@1/900 pg04@1/900", "");
