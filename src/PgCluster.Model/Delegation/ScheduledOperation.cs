@@ -23,6 +23,9 @@ public sealed record ScheduledOperation
     /// <summary>For a failover, the node to promote; null for the best candidate at that time.</summary>
     public string? Target { get; init; }
 
+    /// <summary>For a failover, the site of the new primary; null for the active site.</summary>
+    public string? Site { get; init; }
+
     /// <summary>For a failover, how to treat sessions that would block the pause of a pooler.</summary>
     public BlockerPolicy BlockerPolicy { get; init; }
 
@@ -46,7 +49,7 @@ public sealed record ScheduledOperation
 
     /// <summary>What the operation does, for example failover from pg01 to pg02.</summary>
     public string Description => Kind == OperationKinds.Failover
-        ? $"failover from {From} to {Target ?? "the best candidate"}"
+        ? $"failover from {From} to {Target ?? "the best candidate"}{(Site is null ? "" : $" at the site {Site}")}"
         : $"{Kind} of {(Nodes.Count == 0 ? "all nodes" : string.Join(", ", Nodes))}{(PendingOnly ? ", if a restart is pending" : "")}";
 
     /// <inheritdoc/>

@@ -75,11 +75,13 @@ internal static class Maintenance
             Kind = isFailover ? OperationKinds.Failover : OperationKinds.Restart,
             At = scene.World.Outside.Clock.GetUtcNow() + scene.Dice.Between(Seconds(1), Seconds(8)),
             From = isFailover ? cluster.LastLeader!.Node : null,
+            Site = isFailover && cluster.Config.HasSites && scene.Dice.Chance(0.5) ? cluster.Remote.FirstOrDefault()?.Site : null,
         };
+        cluster.Operator.NamedSites.Add(operation.Site);
         await cluster.Operator.RunAsync(
             async (scope, _) => (await scope.Store.CommitAsync([], [Schedule.Put(operation)], default)).Revision);
         var hasEnded = await scene.World.UntilAsync(() => cluster.Etcd.Get(StoreKeys.Scheduled + id) is null, Seconds(60));
-        if (scene.IsAlone && (!hasEnded || before!.Process.IsAlive))
+        if (scene.IsAlone && (!hasEnded || before!.Process.IsAlive || (operation.Site is { } site && cluster.Active[0].Site != site)))
         {
             scene.World.Fail($"a scheduled {operation.Kind} has not run");
         }

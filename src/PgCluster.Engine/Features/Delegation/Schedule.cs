@@ -32,7 +32,8 @@ internal static class Schedule
     public static ClusterOperation Create(ClusterScope cluster, ScheduledOperation due) => due.Kind switch
     {
         OperationKinds.Failover => FailoverOperation.For(
-            cluster, new() { Target = due.Target, BlockerPolicy = due.BlockerPolicy, Why = WhyOf(due), Actor = due.Actor }),
+            cluster,
+            new() { Target = due.Target, Site = due.Site, BlockerPolicy = due.BlockerPolicy, Why = WhyOf(due), Actor = due.Actor }),
         OperationKinds.Restart => new RestartOperation(
             cluster,
             new() { Nodes = due.Nodes.Count == 0 ? null : due.Nodes, PendingOnly = due.PendingOnly, Why = WhyOf(due), Actor = due.Actor }),
@@ -49,6 +50,7 @@ internal static class Schedule
     {
         // The checks can take seconds, for example while a node is down.
         var requestedAt = cluster.Time.GetUtcNow();
+        request = request with { Site = request.Site is { } typed ? cluster.Config.SiteNamed(typed) : null };
         var others = await ReadAsync(cluster.Store, cancellationToken);
         var plan = await Create(cluster, request).PlanAsync(cancellationToken);
         var nodes = await new ClusterObserver(cluster).ObserveNodesAsync(cancellationToken);
@@ -64,6 +66,8 @@ internal static class Schedule
             OperationKinds.Failover when plan.Forced || plan.From is null =>
                 "a failover can be scheduled only while the cluster has a primary",
             OperationKinds.Failover when request.Target == plan.From => $"{plan.From} is already the primary",
+            OperationKinds.Failover when request is { Target: null, Site: { } site } && site == cluster.Config.SiteOf(plan.From) =>
+                $"the primary is already at the site {site}",
             _ => failed.FirstOrDefault(c => c.Reason == Reason.NodeNotFound)?.Evidence
                 ?? VersionChecks.CurrentAgents(nodes.Select(n => (n.Name, n.Node.AgentVersion)), "run scheduled operations")
                     .FirstOrDefault()?.InOneLine(),
