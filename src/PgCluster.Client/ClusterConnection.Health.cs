@@ -105,7 +105,7 @@ internal sealed partial class ClusterConnection
     private async Task<IReadOnlyList<PreflightCheck>> EvaluateAsync(
         Func<string, bool> isSelected, TrialScope scope, CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken);
+        var site = await _sites.FromLeaderAsync(cancellationToken);
         var viewing = site.Observer.ObserveForCheckupAsync(isSelected, scope, cancellationToken);
         var agreeing = ReadConsensusAsync(site, cancellationToken);
         var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));

@@ -157,7 +157,7 @@ internal sealed partial class ClusterConnection
             Require(capability, what, task);
         }
 
-        var operation = make((await _sites.NowAsync(cancellationToken)).Scope);
+        var operation = make((await _sites.FromLeaderAsync(cancellationToken)).Scope);
         await operation.PlanAsync(cancellationToken);
         return operation;
     }

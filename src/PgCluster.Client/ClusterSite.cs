@@ -9,10 +9,11 @@ namespace PgCluster.Client;
 /// <summary>A snapshot of a cluster's members, with the connections to them.</summary>
 internal sealed class ClusterSite : IAsyncDisposable
 {
-    public ClusterSite(ClusterConfig config, IClusterStore store, TimeProvider time)
+    /// <param name="cutSite">See <see cref="GrpcClusterPeers.CutSite"/>.</param>
+    public ClusterSite(ClusterConfig config, IClusterStore store, TimeProvider time, string? cutSite = null)
     {
         Config = config;
-        Peers = new GrpcClusterPeers(config, time);
+        Peers = new GrpcClusterPeers(config, time) { CutSite = cutSite };
         Scope = new ClusterScope(store, Peers, config, time, ClusterManagers.For(config, Peers, time));
         Peers.Substitute = Agentless is { } manager ? manager.ServerOf : null;
         Observer = new ClusterObserver(Scope);

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Features.Sites;
+
 namespace PgCluster.Client;
 
 /// <summary>
@@ -66,6 +68,31 @@ internal sealed class ClusterSites : IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// The current members as the leader reaches them. This machine may reach both ends of a cut link, but a plan must not rely on the
+    /// remote site then.
+    /// </summary>
+    public async Task<ClusterSite> FromLeaderAsync(CancellationToken cancellationToken)
+    {
+        var all = await NowAsync(cancellationToken);
+        if (!all.Config.HasSites || _silentSince is not null || await FindCutSiteAsync(all, cancellationToken) is not { } cut)
+        {
+            return all;
+        }
+
+        await _gate.WaitAsync(cancellationToken);
+        try
+        {
+            var known = _all.Find(other => other.Peers.CutSite == cut && other.Config.Equals(all.Config));
+            _all.AddRange(known is null ? [new ClusterSite(all.Config, _store, _time, cut)] : []);
+            return known ?? _all[^1];
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
     /// <summary>To a client whose credential is refused, a healthy cluster would seem to be down.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>: no daemon responds, and etcd refuses us.</exception>
     public async Task ThrowIfLockedOutAsync(bool anyResponds, CancellationToken cancellationToken)
@@ -115,6 +142,24 @@ internal sealed class ClusterSites : IAsyncDisposable
         }
 
         _refreshedAt = _time.GetTimestamp();
+    }
+
+    /// <summary>Null also if the leader does not respond, because this machine may then be at the remote site.</summary>
+    private async Task<string?> FindCutSiteAsync(ClusterSite all, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(_file.Failover.HealthCheckTimeout, _time, cancellationToken);
+        try
+        {
+            return await _store.GetLeaderAsync(limit.Token) is { Node: var leader }
+                && HealthReport.FromJson((await _store.GetAsync(StoreKeys.Health + leader, limit.Token))?.Value ?? "") is { } probes
+                && CutLink.FindSite(all.Config, probes) is { } site && await all.Peers.HostAnswersAsync(leader, limit.Token)
+                    ? site
+                    : null;
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return null;
+        }
     }
 
     private async Task ReadPolicyAsync(CancellationToken cancellationToken) =>

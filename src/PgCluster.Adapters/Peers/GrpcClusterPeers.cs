@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net.Sockets;
 using Grpc.Core;
+using Grpc.Core.Interceptors;
 using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.MajorUpgrade;
@@ -11,6 +12,7 @@ using PgCluster.Engine.Features.Daemons;
 using PgCluster.Engine.Features.Delegation;
 using PgCluster.Engine.Features.MajorUpgrade;
 using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Protos.V1;
@@ -28,6 +30,9 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     public INodeAgent Node(string name) => new GrpcNodeAgent(name, new NodeAgent.NodeAgentClient(Agent(name)));
 
     public Func<string, ICommonNodeAgent>? Substitute { get; set; }
+
+    /// <summary>The site whose daemons count as unreachable, because the leader does not reach them; null for none.</summary>
+    public string? CutSite { get; init; }
 
     public ILeaseGrantor Grantor(string name) => new GrpcLeaseGrantor(new LeaseGrantor.LeaseGrantorClient(Agent(name)));
 
@@ -50,7 +55,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
         var pgcm = peer.HasPgcm && config.Poolers.FirstOrDefault(p => p.Name == name) is { } known
             ? new PgcmPoolerAgent(config.Name, known, peer, new Failover.FailoverClient(peer.Pgcm(who, Reason.PoolerUnreachable)), time)
             : null;
-        return new GrpcPoolerAgent(name, new PoolerKeeper.PoolerKeeperClient(peer.Ours(who, Reason.PoolerUnreachable)), pgcm);
+        return new GrpcPoolerAgent(name, new PoolerKeeper.PoolerKeeperClient(Ours(keeper, who, Reason.PoolerUnreachable)), pgcm);
     }
 
     public IDaemonControl Daemons(string keeper)
@@ -58,7 +63,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
         var who = config.Nodes.FirstOrDefault(n => n.Agent.ToString() == keeper) is { } node
             ? $"the agent of {node.Name}"
             : $"the proxy of {config.Poolers.FirstOrDefault(p => p.Keeper.ToString() == keeper)?.Name ?? "an unknown pooler"}";
-        return new GrpcDaemonControl(new DaemonKeeper.DaemonKeeperClient(At(keeper).Ours(who, Reason.AgentUnreachable)));
+        return new GrpcDaemonControl(new DaemonKeeper.DaemonKeeperClient(Ours(keeper, who, Reason.AgentUnreachable)));
     }
 
     public async Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken)
@@ -108,7 +113,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     }
 
     internal GrpcDiagnostics DiagnosticsAt(string address, string who, TimeSpan budget) =>
-        new(who, new Diagnostics.DiagnosticsClient(At(address).Ours(who, Reason.AgentUnreachable)), budget, time);
+        new(who, new Diagnostics.DiagnosticsClient(Ours(address, who, Reason.AgentUnreachable)), budget, time);
 
     /// <summary>The connection to the agent of a node, for any of its services.</summary>
     public CallInvoker Agent(string name)
@@ -116,7 +121,15 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
         var node = config.Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
             Reason.NodeNotFound,
             $"node {name} does not exist; the nodes are {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = name };
-        return At(node.Agent.ToString()).Ours($"the agent of {name}", Reason.AgentUnreachable);
+        return Ours(node.Agent.ToString(), $"the agent of {name}", Reason.AgentUnreachable);
+    }
+
+    private CallInvoker Ours(string address, string who, Reason unreachable)
+    {
+        var invoker = At(address).Ours(who, unreachable);
+        return CutSite is { } site && CutLink.DaemonsAt(config, site).Contains(address)
+            ? invoker.Intercept(new RefusedCalls(unreachable, $"{who} is at the site {site}, which the leader cannot reach"))
+            : invoker;
     }
 
     private Peer At(string address) => Substitute is not null && config.Nodes.FirstOrDefault(n => n.Agent.ToString() == address) is { } node

@@ -17,6 +17,7 @@ internal sealed class ScheduleClient(ClusterConnection connection, ClusterSites 
             () => Scheduled(OperationKinds.Failover, at, request.Why, request.Actor) with
             {
                 Target = request.Target is { } target ? connection.Named(target) : null,
+                Site = request.Site,
                 BlockerPolicy = request.BlockerPolicy,
             },
             cancellationToken);
@@ -60,7 +61,7 @@ internal sealed class ScheduleClient(ClusterConnection connection, ClusterSites 
         Func<ScheduledOperation> request, CancellationToken cancellationToken)
     {
         RequireSchedule();
-        return await Schedule.PlanAsync((await sites.NowAsync(cancellationToken)).Scope, request(), cancellationToken);
+        return await Schedule.PlanAsync((await sites.FromLeaderAsync(cancellationToken)).Scope, request(), cancellationToken);
     }
 
     // The history is sorted by id, so the id has the time of the run.

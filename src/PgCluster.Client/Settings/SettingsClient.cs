@@ -107,7 +107,7 @@ internal sealed class SettingsClient(ClusterConnection connection, ClusterSites 
     private async Task<ClusterScope> SettingsScopeAsync(CancellationToken cancellationToken)
     {
         connection.Require(ManagerCapability.ServerControl, "managing settings and pg_hba.conf", ManagerTask.Settings);
-        return (await sites.NowAsync(cancellationToken)).Scope;
+        return (await sites.FromLeaderAsync(cancellationToken)).Scope;
     }
 
     private sealed record SettingsChange(IOperation Operation, IReadOnlyList<SettingChange> Details)

@@ -23,11 +23,13 @@ $seen.Synchronous = (Get-PgCluster).SynchronousStandbys
 $seen.WithoutSite = "$(Get-ErrorOf { Invoke-PgFailover pg04 })"
 
 $seen.Moves = Measure-Client $routes {
-    $seen.Reached = foreach ($site in 'b', 'b', 'main') {
+    $seen.Reached = foreach ($site in 'b', 'b') {
         $null = Invoke-PgFailover -Site $site
         Wait-Healthy
         (Get-PgCluster).ActiveSite
     }
+    $null = Invoke-PgFailover -Site main -At (Get-Date).AddSeconds(3)
+    Wait-Until { (Get-PgCluster).ActiveSite -eq 'main' } 'the scheduled move'
 }
 
 # A cut is hardest for the active site when etcd's leader is behind it.
@@ -37,9 +39,8 @@ $seen.Cut = Measure-Client @{ main = $routes.main } {
     Set-Link -Cut
     Wait-Until { (Get-PgCluster).RemoteLagSeconds -gt 20 } 'the lag to grow'
     $seen.Read = Get-Output { psql -XAtc 'SELECT inet_server_addr()' ($routes.b -replace '/shop\?', '/shop_ro?') }
-    Hide-Host $remote
     $seen.Causes = @(Get-Cause | Select-Object Name, Evidence)
-    $seen.BehindCut = "$((Invoke-PgFailover).Outcome)"
+    $seen.BehindCut = (Set-PgClusterSetting work_mem 9MB), (Invoke-PgFailover) | ForEach-Object { "$($_.Outcome)" }
     Wait-Standby
     Set-Link
 }

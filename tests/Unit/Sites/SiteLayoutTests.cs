@@ -1,6 +1,7 @@
 using PgCluster.Client;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Health;
 using PgCluster.Hosts;
 using static PgCluster.Tests.Unit.Sites.SiteSamples;
@@ -19,6 +20,18 @@ public sealed class SiteLayoutTests
     [InlineData("b3", null, "")]
     public void A_remote_node_streams_from_the_earlier_nodes_of_its_site(string node, string? leader, string upstreams) =>
         Assert.Equal(upstreams, string.Join(' ', Five.UpstreamsOf(Five.Node(node), leader)));
+
+    [Theory]
+    [InlineData("b1 b2 b3", "", "b")]
+    [InlineData("a2 b1 b2", "", null)]
+    [InlineData("b1 b2 b3", "b2", null)]
+    public void The_link_is_cut_when_the_leader_reaches_nothing_at_the_remote_site(string silentAgents, string answeringServer, string? cut)
+    {
+        var votes = Five.Nodes.Select(node => (node.Name, Agent: !silentAgents.Split(' ').Contains(node.Name)))
+            .Select(node => new HealthVote(node.Name, 0, 0, node.Agent, node.Agent, node.Agent || node.Name == answeringServer, 0, ""));
+
+        Assert.Equal(cut, CutLink.FindSite(Five, new("a1", default, [.. votes])));
+    }
 
     [Theory]
     [InlineData("a1 a2 a3 b1 b2", "a1 a2 a3", "", "a1 a2 a3")]
