@@ -3,6 +3,7 @@ using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using PgCluster;
 using PgCluster.Agent.Commands;
+using PgCluster.Agent.Sites;
 using PgCluster.Agent.VirtualAddress;
 
 // The software watchdog skips the parser, so that it starts quickly and stays small.
@@ -14,6 +15,11 @@ if (args is [GuardCommand.Name, var dataDirectory])
 if (args is [AddressHelperCommand.Name, var configFile])
 {
     return AddressHelperCommand.Run(configFile);
+}
+
+if (args is [PoolerGateCommand.Name, var poolerConfigFile, var site])
+{
+    return await PoolerGateCommand.RunAsync(poolerConfigFile, site);
 }
 
 Console.SetOut(new VisibleWriter(Console.Out));

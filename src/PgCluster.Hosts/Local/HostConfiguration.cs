@@ -6,7 +6,6 @@ namespace PgCluster.Hosts;
 /// <summary>Gives this host the files of the cluster directory, and reloads the services that read them.</summary>
 internal sealed class HostConfiguration(HostPlan plan)
 {
-    private const string Program = "/usr/lib/pgcluster/pgcluster";
     private const string PreviousFile = HostTexts.ConfigFile + ".previous";
 
     private readonly List<LoadedFiles> _outdated = [];
@@ -39,7 +38,7 @@ internal sealed class HostConfiguration(HostPlan plan)
             string[] files =
                 [HostTexts.ConfigFile, .. template, .. Host.Files.Select(f => f.Path).Except([Host.Config.Postgres.PasswordFile])];
             await PlanReloadAsync(
-                unit, new(unit, files) { Version = Invariant($"{File.GetLastWriteTimeUtc(Program):o}") }, cancellationToken);
+                unit, new(unit, files) { Version = Invariant($"{File.GetLastWriteTimeUtc(HostTexts.Program):o}") }, cancellationToken);
         }
     }
 

@@ -15,7 +15,8 @@ internal sealed class HostServices(HostPlan plan)
         host.Node is null ? null : HostFile.DropIn(HostRoles.AgentUnit, HostTexts.AgentUnit(host.Node)),
         host.Witness is null ? null : HostFile.DropIn(HostRoles.ObserverUnit, HostTexts.ObserverUnit(host.Name)),
         host.RunsEtcd ? EtcdService.DropIn : null,
-        host.Pooler is null ? null : HostFile.DropIn(HostRoles.PoolerUnit, HostTexts.PoolerUnit),
+        host.Pooler is null ? null : HostFile.DropIn(
+            HostRoles.PoolerUnit, host.Config.HasSites && host.Site != "" ? HostTexts.GatedPoolerUnit(host.Site) : HostTexts.PoolerUnit),
         host.Pooler is null || !OperatingSystem.IsLinux()
             ? null
             : new(PoolerTlsGroups.Path, PoolerTlsGroups.Text(SafeEvpPKeyHandle.OpenSslVersion)),

@@ -7,6 +7,10 @@ internal static class HostTexts
 {
     public const string Folder = "/etc/pgcluster";
     public const string ConfigFile = Folder + "/cluster.toml";
+    public const string Program = "/usr/lib/pgcluster/pgcluster";
+
+    /// <summary>The exit status by which pgcluster pooler-gate delays PgBouncer. A failure of that command must not delay it.</summary>
+    public const int ClosedGateStatus = 75;
 
     private const string Generated = "# Written by pgcluster host setup, which replaces this file. Use systemctl edit for other settings.";
 
@@ -17,8 +21,11 @@ internal static class HostTexts
         "[Service]", "Restart=always", "RestartSec=1",
     ];
 
-    /// <summary>With Debian's Type=notify, the start of etcd waits for a quorum, and the agent's start would wait with it.</summary>
-    public static string EtcdUnit => Lines([.. AlwaysRestarted, "Type=exec"]);
+    /// <summary>
+    /// With Debian's Type=notify, the start of etcd waits for a quorum, and the agent's start would wait with it. A member without a quorum
+    /// can also ignore SIGTERM. Killing it loses nothing.
+    /// </summary>
+    public static string EtcdUnit => Lines([.. AlwaysRestarted, "Type=exec", "TimeoutStopSec=10"]);
 
     public static string PoolerUnit => Lines([.. AlwaysRestarted, "LimitNOFILE=65536", $"Environment=OPENSSL_CONF={PoolerTlsGroups.Path}"]);
 
@@ -27,6 +34,10 @@ internal static class HostTexts
     public static string KeepCluster => Lines(
         "PgCluster uses this directory and its data_directory, which may have a newer major version than the path says.",
         "While this file exists, neither pg_dropcluster nor the purge of a package deletes them.");
+
+    /// <summary>systemd repeats the start as long as the gate is closed.</summary>
+    public static string GatedPoolerUnit(string site) => PoolerUnit + Lines(
+        Invariant($"ExecStartPre=/bin/sh -c '{Program} pooler-gate {ConfigFile} {site}; [ $$? != {ClosedGateStatus} ]'"));
 
     public static string AgentUnit(NodeConfig node) => Lines(
         Generated, "[Unit]", $"RequiresMountsFor=\"{node.DataDirectory.Replace("%", "%%", StringComparison.Ordinal)}\"",
