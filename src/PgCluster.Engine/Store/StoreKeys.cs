@@ -61,7 +61,7 @@ internal sealed partial record StoreKeys(string Primary)
     /// <summary>The cluster's identity; absent until it is initialized.</summary>
     public const string Cluster = "/cluster";
 
-    /// <summary>The name of the site that a forced move has replaced. The new etcd has it until an agent of that site sees a leader.</summary>
+    /// <summary>The site that a forced move has replaced. The new etcd has it until an agent of that site sees a leader.</summary>
     public const string LostSite = "/lost-site";
 
     /// <summary>Prefix of the member records.</summary>

@@ -1,4 +1,5 @@
 using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Sites;
 
 namespace PgCluster.Hosts;
 
@@ -22,6 +23,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
         if (CheckDirectory() && Pass(await Fleet.AddAllAsync([], cancellationToken)))
         {
             await InspectAsync(cancellationToken);
+            Pass(SiteCheckup.FindUnknownSites(Folder.Config));
             Pass(Fleet.Next.ArePasswordsPending || Folder.Authorities.ExpireSoon
                 ? FolderChecks.Failed(
                     Folder.Authorities.ExpireSoon ? "a CA expires soon" : "the replacement of the passwords was interrupted",

@@ -1,4 +1,5 @@
 using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Sites;
 
 namespace PgCluster.Hosts;
 
@@ -53,7 +54,8 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
-        _ = CheckDirectory() && await ReadClusterAsync(cancellationToken) && await SurveyClusterAsync(cancellationToken)
+        _ = CheckDirectory() && Pass(SiteMemberChecks.Name(Folder.Config, Name, node.Site))
+            && await ReadClusterAsync(cancellationToken) && await SurveyClusterAsync(cancellationToken)
             && await SurveyHostAsync(cancellationToken) && Decide()
             && await CheckStoreAsync(_members, _predecessor?.Name ?? Name, cancellationToken)
             && await ValidateAsync(cancellationToken) && await CheckMembershipAsync(cancellationToken);

@@ -94,7 +94,7 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
             : Pass(
             [
                 new("SiteLoss", CheckStatus.Warning,
-                    Invariant($"the site {Site} last heard from {LostSite} at {_copy.At.UtcDateTime:u}, and lacks all later commits"),
+                    Invariant($"the site {Site} last heard from {LostSite} at {_copy.At.UtcDateTime:u}, and may lack all later commits"),
                     "compare the Lsn in Get-PgClusterNode with the last recorded one, "
                         + $"{_copy.ReadLastLeader()?.Lsn?.ToString() ?? "which is unknown"}"),
                 new("OldPrimaryGone", CheckStatus.Warning,

@@ -168,6 +168,6 @@ internal static class HostChecks
             : new("HostUnused", CheckStatus.Failed, $"on {host.Name}, {string.Join(", ", found)}",
                 "remove the conflicting files or services (an unused instance with pg_dropcluster --stop), or use another host; "
                     + "to adopt running servers, use New-PgCluster -Adopt; "
-                    + "to continue an earlier run, pass its directory as -Path", Reason.ForeignServer);
+                    + "to continue an earlier New-PgCluster, pass its directory as -Path", Reason.ForeignServer);
     }
 }

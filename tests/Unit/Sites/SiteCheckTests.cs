@@ -25,6 +25,22 @@ public sealed class SiteCheckTests
         Assert.Equal("add -Site main or -Site b", Assert.Single(SiteMemberChecks.Add(ViewOf(Node("a1"), Node("b1")), Addition)).Remedy);
 
     [Theory]
+    [InlineData("a1", " B ", null)]
+    [InlineData("b1", "c", null)]
+    [InlineData("a1", "B site", "use only letters, digits, '.', '-' and '_'")]
+    [InlineData("a1", "bb", "use -Site main or -Site b")]
+    public void A_mistyped_site_is_refused_as_an_argument(string node, string site, string? remedy) =>
+        Assert.Equal(remedy, SiteMemberChecks.Name(SiteSamples.ClusterOf("a1 a2 b1", "a1"), node, site).SingleOrDefault()?.Remedy);
+
+    [Theory]
+    [InlineData("a2", null, null)]
+    [InlineData("b1", "b", null)]
+    [InlineData("b1", null, "use -Site b, or choose another -Target")]
+    [InlineData("a2", "b", "use -Site main, or choose another -Target")]
+    public void A_target_at_another_site_needs_that_site(string target, string? site, string? remedy) => Assert.Equal(
+        remedy, SiteMoveChecks.CheckTarget(ViewOf(Node("a1"), Node("a2"), Node("b1")), new() { Target = target, Site = site })?.Remedy);
+
+    [Theory]
     [InlineData(SynchronousMode.Protection, CheckStatus.Failed)]
     [InlineData(SynchronousMode.Availability, CheckStatus.Warning)]
     [InlineData(SynchronousMode.Performance, CheckStatus.Passed)]

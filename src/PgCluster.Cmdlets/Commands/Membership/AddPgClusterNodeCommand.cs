@@ -39,7 +39,7 @@ public sealed class AddPgClusterNodeCommand : HostCmdlet
 
     /// <summary>
     /// The absolute path of the data directory on the node. It must be missing, be empty or belong to this cluster. Its parent directory
-    /// must exist. With <c>-Install</c>, the default is the primary's path.
+    /// must exist. With <c>-Install</c>, it must be missing or empty, and the default is the primary's path.
     /// </summary>
     [Parameter(Mandatory = true, ParameterSetName = Prepared)]
     [Parameter(ParameterSetName = Installing)]

@@ -26,7 +26,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     [ArgumentCompleter(typeof(NodeCompleter))]
     public string[] Name { get; set; } = [];
 
-    /// <summary>The site of a standby. A new name creates the second site.</summary>
+    /// <summary>The site of a standby. A new name creates the second site. A cluster with a virtual address refuses it.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Site { get; set; }

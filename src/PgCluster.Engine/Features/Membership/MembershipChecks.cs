@@ -12,7 +12,7 @@ internal static class MembershipChecks
     {
         PreflightCheck[] checks =
         [
-            .. Common(facts), .. WellFormed(request),
+            .. Common(facts), .. WellFormed(request), .. SiteMemberChecks.Name(facts.Config, request.Name, request.Site),
             .. Free(request.Relocates ? facts.With(request.Name, new() { Removed = true }) : facts.Config, request),
             .. Paths(facts.File, request),
             .. SiteMemberChecks.Add(facts.View, request),
@@ -44,7 +44,8 @@ internal static class MembershipChecks
         var retires = after.Node(node.Name).NoFailover && !node.NoFailover;
         PreflightCheck[] checks =
         [
-            .. Managed(facts), WellFormed(request), .. retires ? Retired(facts, after, node.Name) : [], .. Rules(facts.Config, after),
+            .. Managed(facts), WellFormed(request), .. SiteMemberChecks.Name(facts.Config, node.Name, request.Site),
+            .. retires ? Retired(facts, after, node.Name) : [], .. Rules(facts.Config, after),
             .. SiteMemberChecks.Set(facts.View, facts.Config, node, after.Node(node.Name).Site),
             .. RecordOf(request) with { FailureDomain = null, Weight = null, NoFailover = null, By = null } == new MemberRecord()
                 ? []

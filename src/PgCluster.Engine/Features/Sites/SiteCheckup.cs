@@ -14,11 +14,13 @@ internal static class SiteCheckup
            select new PreflightCheck(
                "NodeSite", CheckStatus.Failed, $"the agent of {node.Name} does not know that it is at the site {node.Node.Site}",
                "run Update-PgCluster, so that all agents have this version and configuration", Reason.InvalidConfiguration),
-        .. facts.Config.Sites.Select(site => site.Name).Concat(facts.Config.Witnesses.Select(witness => witness.Site))
-            .Concat(facts.Config.Poolers.Select(pooler => pooler.Site)).Except([.. facts.Config.SiteNames, ""])
-            .Select(site => new PreflightCheck(
-                "NodeSite", CheckStatus.Warning, $"the configuration names the site {site}, which has no node", "check its spelling")),
+        .. FindUnknownSites(facts.Config),
     ];
+
+    public static IEnumerable<PreflightCheck> FindUnknownSites(ClusterConfig config) => config.Sites.Select(site => site.Name)
+        .Concat(config.Witnesses.Select(witness => witness.Site)).Concat(config.Poolers.Select(pooler => pooler.Site))
+        .Except([.. config.SiteNames, ""]).Select(site => new PreflightCheck(
+            "NodeSite", CheckStatus.Warning, $"the configuration names the site {site}, which has no node", "check its spelling"));
 
     /// <summary>Null without a remote site.</summary>
     public static PreflightCheck? CheckLink(ClusterView view)

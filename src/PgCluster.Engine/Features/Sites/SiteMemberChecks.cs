@@ -5,6 +5,18 @@ namespace PgCluster.Engine.Features.Sites;
 /// <summary>Decides whether a node may join a site.</summary>
 internal static class SiteMemberChecks
 {
+    /// <summary>The configuration's own rules would blame a file for a mistyped argument.</summary>
+    public static IEnumerable<PreflightCheck> Name(ClusterConfig config, string host, string? typed) =>
+        config.Nodes.Where(node => node.Name != host).Select(node => node.Site).Distinct().ToList() switch
+        {
+            _ when typed is null => [],
+            _ when ConfigKinds.Name.Parse(SiteConfig.Normalize(typed), null).Expected is not null =>
+                [Refusal($"'{typed}' is not a valid name for a site", "use only letters, digits, '.', '-' and '_'")],
+            [var one, var other] sites when !sites.Contains(SiteConfig.Normalize(typed)) =>
+                [Refusal($"{typed} would be a third site, but a cluster can have only two", $"use -Site {one} or -Site {other}")],
+            _ => [],
+        };
+
     public static IEnumerable<PreflightCheck> Add(ClusterView view, AddNodeRequest request) => request switch
     {
         { Relocates: true } => [],
@@ -20,7 +32,10 @@ internal static class SiteMemberChecks
         _ when view.Primary is null || view.Primary.Name == node.Name =>
             [Refusal("only a standby of a running primary can change its site", "run Invoke-PgFailover first")],
         _ when config.VirtualAddress.IsEnabled || config.Sites.Count > 0 =>
-            [Refusal($"the certificate of {node.Name} depends on its site's virtual address", "remove the node, and add it with -Site")],
+        [
+            Refusal($"the certificate of {node.Name} depends on its site's virtual address",
+                $"remove the node, move {node.DataDirectory} away, and add the node with -Site"),
+        ],
         _ => Agents(view, site),
     };
 

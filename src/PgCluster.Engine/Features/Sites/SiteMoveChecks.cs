@@ -30,6 +30,14 @@ internal static class SiteMoveChecks
         }
     }
 
+    /// <summary>Null unless the requested target is not at the requested site, which by default is the active one.</summary>
+    public static PreflightCheck? CheckTarget(ClusterView view, FailoverRequest request) =>
+        view.Nodes.FirstOrDefault(node => node.Name == request.Target)?.Node is { } target
+        && (request.Site is null ? target.IsRemote : target.Site != request.Site)
+            ? new("Target", CheckStatus.Failed, $"{target.Name} is at the site {target.Site}, which -Site does not name",
+                $"use -Site {target.Site}, or choose another -Target", Reason.TargetNotEligible)
+            : null;
+
     private static PreflightCheck Standbys(ClusterView view, NodeObservation target, bool isAccepted)
     {
         var needed = view.SynchronousMode == SynchronousMode.Performance ? 0 : view.SynchronousStandbys;

@@ -51,7 +51,8 @@ internal sealed class StoreCopier(NodeContext node, ISiteHost host)
             await Task.Delay(node.Time.AlignToTick(Interval), node.Time, cancellationToken);
             try
             {
-                if (node.State is { Leader: not null } state && state[StoreKeys.LostSite] is { } lost && lost.Value != node.Config.StoreSite)
+                if (node.State is { Leader: not null } state && state[StoreKeys.LostSite] is { } lost
+                    && lost.Value != node.Config.StoreSite)
                 {
                     await node.Store.CommitAsync([state.Unchanged(lost.Key)], [new StoreOperation.Delete(lost.Key)], cancellationToken);
                 }

@@ -24,7 +24,7 @@ internal static class NativeFailoverChecks
             CommonChecks.Quorum(view),
             CommonChecks.LockFree(view, request.HeldLockKey),
             .. forced ? ForcedChecks(view, request, from, target) : PlannedChecks(view, request, options, from, target),
-            FailoverChecks.Target(request, candidates, target),
+            SiteMoveChecks.CheckTarget(view, request) ?? FailoverChecks.Target(request, candidates, target),
             .. SiteMoveChecks.Run(view, request, target, forced),
             .. FailoverChecks.Redirected(view),
             .. FailoverChecks.PoolersInUse(view).Select(p => FailoverChecks.Pooler(view, p, from, forced, request)),
