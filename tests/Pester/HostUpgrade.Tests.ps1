@@ -69,6 +69,10 @@ Describe 'A cluster that New-PgCluster of version 0.3.0 created' -Tag Cluster -S
 
     It 'is upgraded without an error of a client, and still serves the old module' { Assert-Upgraded }
 
+    It 'gets no second site before the upgrade' {
+        $seen.SiteBefore | Should -Match 'too old for a second site'
+    }
+
     It 'gets units without a start limit, so that etcd waits for a late address' {
         $seen.StartLimitsBefore | Should -Be '10s', '10s', '10s', '10s'
         $seen.StartLimits | Should -Be 0, 0, 0, 0

@@ -31,17 +31,17 @@ Describe 'A second site with a witness' -Tag Cluster -Skip:(-not (Test-Bed)) {
 
     It 'gets the primary only with -Site, and without a rewind' {
         $seen.WithoutSite | Should -Match 'pg04 is at the site b, which -Site does not name'
-        $seen.Reached | Should -Be 'b', 'b', 'main'
+        $seen.Reached | Should -Be 'b', 'b'
         $seen.Moves.History -match '^failover Succeeded' | Should -HaveCount 2
         $seen.Moves.History -match 'discarded' | Should -BeNullOrEmpty
     }
 
-    It 'serves reads behind a cut link, is one finding, and does not block a planned failover' {
+    It 'serves reads behind a cut link, is one finding, and blocks neither a setting nor a planned failover' {
         $seen.EtcdLeader | Should -Match 'Leadership transferred'
         $seen.Read | Should -BeIn '10.0.0.14', '10.0.0.15'
         $seen.Causes.Name | Should -Be 'Site'
         $seen.Causes.Evidence | Should -Match 'receives no WAL, and is [1-9]\d* bytes and at least [\d.]+ s behind'
-        $seen.BehindCut | Should -Be 'Succeeded'
+        $seen.BehindCut | Should -Be 'Succeeded', 'Succeeded'
     }
 
     It 'replaces a lost site only on an operator''s command' -Tag Guarantee=lost-site {
@@ -89,6 +89,7 @@ Describe 'A second site without a witness' -Tag Cluster, Soak -Skip:(-not (Test-
 
     It 'keeps the returning site from writing, rewinds it, and finds exactly the missing rows' {
         $seen.WritableWithoutLink | Should -BeNullOrEmpty
+        $seen.ListedFirst | Should -Be f
         $seen.Return.History -match 'base backup' | Should -BeNullOrEmpty
         $seen.LostWrites | Sort-Object | Should -Be 2, 3
         $seen.Updated | Should -BeNullOrEmpty
@@ -97,13 +98,77 @@ Describe 'A second site without a witness' -Tag Cluster, Soak -Skip:(-not (Test-
     It 'stops a site that has run behind a cut link when the link returns' {
         $seen.Running | Should -Be 'Succeeded'
         $seen.BehindCut | Should -HaveCount 1
-        $seen.Rewound -join "`n" | Should -Match "$($seen.BehindCut): "
+        $seen.Rewound | Should -HaveCount 3
+        $seen.Rewound | Should -Match "on timeline $([Convert]::ToInt32($seen.LastSegment.Substring(0, 8), 16)),"
     }
 
     It 'starts after a power cut only when it reaches the other site' {
         $seen.Waiting.Writable | Should -BeNullOrEmpty
         $seen.Waiting.Remedy | Should -Match 'Invoke-PgFailover -Force'
         $seen.Resumed | Should -Be 'main'
+    }
+
+    It 'is restored to a time before a forced move' { $seen.Restored | Should -Be 1 }
+}
+
+Describe 'Faults of the link between two sites' -Tag Cluster, Soak -Skip:(-not (Test-Bed)) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $seen = Invoke-Scenario SiteFaults
+    }
+
+    It 'loses no commit in the phase <_>' -ForEach 'Moves', 'Ahead', 'Cut' {
+        $seen.$_.Clients.Lost | Select-Object -Unique | Should -Be 0
+    }
+
+    It 'leaves one primary after a cut at any step of a move, which can then be repeated' {
+        $seen.Cuts.Step | Should -Contain promote
+        $seen.Cuts | Where-Object { $_.Writable.Count -ne 1 -or -not $_.IsFinished } | Should -BeNullOrEmpty
+    }
+
+    It 'rewinds a remote site that is ahead of the next primary' {
+        $seen.Ahead.History -match '^rejoin Succeeded: pg0[45]: .*discarded' | Should -HaveCount 2
+        $seen.StillAhead | Should -BeFalse
+    }
+
+    It 'does not disturb the active site for ten minutes, which meanwhile survives a crash, a power cut and a reboot' {
+        $seen.Quiet.Clients.Errors | Should -BeNullOrEmpty
+        $seen.Quiet.History -match '^takeover ' | Should -BeNullOrEmpty
+        $seen.Planned | Should -Be Succeeded
+        $seen.Read | Should -Be t
+        $seen.Successors | Should -HaveCount 3
+        $seen.Successors | Should -BeIn 'pg01', 'pg02', 'pg03'
+    }
+}
+
+Describe 'Operations across two sites' -Tag Cluster, Soak -Skip:(-not (Test-Bed)) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        . (Join-Path $PSScriptRoot 'Hosts' 'VersionBed.ps1')
+        $seen = Invoke-VersionScenario SiteOperations
+    }
+
+    It 'finishes a killed move, and that of etcd, when it is repeated' {
+        $seen.b.Kills | Should -Contain lock
+        $seen.b.Kills | Should -Contain etcd
+        $seen.b.Move.Clients.Lost | Should -Be 0, 0
+        $seen.b.Members | Should -Be 'pg04', 'pg05', 'pg06'
+    }
+
+    Context 'while the site <_> is active' -ForEach 'main', 'b' {
+        BeforeAll { $site, $at = $_, $seen.$_ }
+
+        It 'causes no client error or lost commit in the phase <_>' -ForEach 'Settings', 'Credentials', 'Upgrade' { Assert-Task $at.$_ }
+
+        It 'changes a setting, restores, upgrades and rolls back at both sites' {
+            $at.Limits | Should -Be (@(150) * 6 + @(100) * 6)
+            $at.Restored | Should -Be (@(100) * 6)
+            $at.Upgraded | Should -Be 18, 18, 18
+            $at.Versions | Should -Match ': 17$'
+            $at.ActiveSite | Should -Be $site
+            $at.Drift | Should -BeNullOrEmpty
+        }
     }
 }
 

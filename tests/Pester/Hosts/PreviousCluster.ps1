@@ -10,7 +10,7 @@ function Get-StartLimit { (ssh pg03 systemctl show -P StartLimitIntervalUSec etc
 
 $ConfirmPreference = 'None'
 Mount-Repository
-bed boot pg01 pg02 pg03
+bed boot pg01 pg02 pg03 pg04
 Invoke-Previous '$null = New-PgCluster shop -Node pg01, pg02, pg03 -AllowFrom 10.0.0.0/24; "cluster-ca", "etcd-ca" | % { $null = New-PgClusterCertificate shop/cluster.toml shop/$_ -Reader monitor }'
 Install-Application
 Copy-Item shop/cluster-ca/monitor monitor/tls -Recurse
@@ -20,6 +20,9 @@ $seen.Warned = Get-Problem
 $seen.ReaderBefore = Get-ReaderAccess
 Invoke-AsPostgres "CREATE ROLE crm LOGIN PASSWORD 'x'"
 $seen.NewRoleBefore = Get-Output { psql -XAtc 'SELECT current_user' (Get-Uri 10.0.0.12 crm:x) }
+
+$seen.SiteBefore = "$(Get-ErrorOf { Add-PgClusterNode pg04 -Install -Site b })"
+bed wipe pg04
 
 $seen.StartLimitsBefore = Get-StartLimit
 $seen.Updated = Measure-Task { Update-PgCluster }

@@ -1,23 +1,18 @@
 # Two sites without a witness: etcd follows a planned move, and a forced move builds a new one.
 . "$PSScriptRoot/SiteLink.ps1"
 
-function Get-Writable([string[]] $Names) {
-    @($Names | Where-Object { (Get-Output { ssh $_ 'cd /; runuser -u postgres -- psql -XAtc "SELECT pg_is_in_recovery()"' }) -eq 'f' })
-}
-
-function Write-Phase([string] $Name) { Write-Information $Name -InformationAction Continue }
+function Get-BackupSource { $remote | ForEach-Object { ssh $_ 'journalctl --output cat --unit pgcluster-supervise | grep -i "base backup" || true' } }
 
 $ConfirmPreference = 'None'
 $main, $remote = ('pg01', 'pg02', 'pg03'), ('pg04', 'pg05', 'pg06')
-Mount-Repository
-bed boot @main @remote
-$null = New-PgCluster shop -Node $main -AllowFrom 10.0.0.0/24 -VirtualAddress 10.0.0.10 -BackupRepository /mnt/backup/shop
-Install-Application
-$routes = [ordered]@{ main = Get-Uri 10.0.0.10; b = Get-Uri 10.0.0.20 }
-$null = Add-PgClusterNode pg04 -Install -Site b
-Add-Content shop/cluster.toml '[[sites]]', 'name = "b"', 'virtual_address = "10.0.0.20"'
-$null = 'pg05', 'pg06' | ForEach-Object { Add-PgClusterNode $_ -Install -Site b }
-$seen.Added = @{ Members = Get-EtcdMember; Problems = @(Get-Problem) }
+$routes = New-SiteCluster
+$seen.Added = @{ Members = Get-EtcdMember; Problems = @(Get-Problem); Sources = Get-BackupSource }
+
+Write-Phase 'the loss of the node that streams from the primary'
+bed cut pg04
+Wait-Until { "$(Get-Upstream)" -match 'pg01 pg05$' } 'pg05 to replace pg04'
+bed boot pg04
+Wait-Healthy
 
 $seen.Moves = Measure-Client $routes {
     $seen.Members = foreach ($site in 'b', 'b', 'main') {
@@ -32,6 +27,7 @@ $seen.Drift = @(Get-Drift) + @($remote | ForEach-Object { ssh $_ 'pgrep -x etcd 
 Write-Phase 'a power cut of the active site'
 $null = Invoke-AsPostgres 'CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1)'
 Start-Sleep 2
+$beforeLoss = Get-Date
 Set-Link -Cut
 $null = Invoke-AsPostgres 'INSERT INTO orders VALUES (2), (3)'
 $last = (Get-PgCluster).Primary
@@ -50,7 +46,7 @@ $seen.Return = Measure-Client @{ b = $routes.b } {
     bed boot @main
     Start-Sleep 25
     $seen.WritableWithoutLink = Get-Writable $main
-    $seen.ListedFirst = Get-Output { psql -XAtc 'SELECT pg_is_in_recovery()' ($routes.main -replace '10.0.0.10:6432', '$0,10.0.0.20:6432') }
+    $seen.ListedFirst = Get-Output { psql -XAtc 'SELECT pg_is_in_recovery()' ($routes.main -replace '10.0.0.10:6432', '$0,10.0.0.11:6432,10.0.0.12:6432,10.0.0.20:6432') }
     Set-Link
 }
 Wait-Write $routes.main
@@ -64,7 +60,14 @@ Hide-Host $remote
 $seen.Running = "$((Invoke-PgFailover -Site main -Force -AllowDataLoss).Outcome)"
 Wait-Write $routes.main
 ip neighbour flush dev br0 nud permanent
+foreach ($crash in 1, 2) {
+    $crashed = Get-Writable $remote
+    ssh $crashed pkill -KILL -ox postgres
+    Wait-Until { Get-Writable ($remote -ne $crashed) } 'a failover behind the cut link'
+    Start-Sleep 30
+}
 $seen.BehindCut = Get-Writable $remote
+$seen.LastSegment = ssh $seen.BehindCut 'cd /; runuser -u postgres -- psql -XAtc "SELECT pg_walfile_name(pg_current_wal_lsn())"'
 Set-Link
 $seen.StopSeconds = (Measure-Command { Wait-Until { -not (Get-Writable $seen.BehindCut) } 'the old primary to stop' }).TotalSeconds
 Wait-Healthy
@@ -82,3 +85,10 @@ $seen.Waiting.Remedy = @(Get-Cause)[0].Remedy
 Set-Link
 Wait-Write $routes.b
 $seen.Resumed = (Get-PgCluster).ActiveSite
+
+Write-Phase 'a restore to a time before both forced moves'
+Wait-Healthy
+$null = Invoke-AsPostgres 'INSERT INTO orders VALUES (4)'
+$null = Restore-PgCluster -To $beforeLoss
+Wait-Healthy
+$seen.Restored = Invoke-AsPostgres 'SELECT id FROM orders'

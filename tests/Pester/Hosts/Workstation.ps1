@@ -46,7 +46,7 @@ function Restart-BedHost([string] $Name) {
 }
 
 # Runs an action while a client writes through each URI. Returns for each its errors, lost commits and longest wait, and the history meanwhile.
-function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action) {
+function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action, [scriptblock] $Until = { Wait-Healthy }) {
     $id = [guid]::NewGuid().ToString('n')
     $known = (Get-PgClusterHistory).Id
     $anyUri = @($Uris.Values)[0]
@@ -60,7 +60,7 @@ function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action) 
     }
 
     $null = & $Action
-    Wait-Healthy
+    & $Until
     $clients = foreach ($client in $writers.Keys) {
         $writers[$client].StandardInput.Close()
         $log = $writers[$client].StandardOutput.ReadToEnd() | ConvertFrom-Json
