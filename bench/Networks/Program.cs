@@ -4,7 +4,7 @@ using PgCluster.Bench.Networks;
 // Failovers of the installed product on a network with latency, beside Patroni; or its behavior on an unreliable network.
 if (BenchArguments.Parse(
     args, ("rounds", 5, 1), ("near-ms", 1, 1), ("far-ms", 30, 0), ("patroni", 1, 0), ("blip-minutes", 0, 0), ("seed", 1, 0),
-    ("disturbances", 0, 0))
+    ("disturbances", 0, 0), ("sites", 0, 0))
     is not { } arguments)
 {
     return 2;
@@ -37,21 +37,7 @@ if (arguments["disturbances"] > 0)
     return lostCommits == 0 && disturbances.Results.TrueForAll(result => result.Failovers <= result.AllowedFailovers) ? 0 : 1;
 }
 
-List<FailoverRounds> results = [];
-foreach (var contender in (IContender[])(arguments["patroni"] > 0 ? [ours, new PatroniCluster(bed)] : [ours]))
-{
-    bed.Switch.RoundTrip = TimeSpan.Zero;
-    await contender.CreateAsync();
-    results.Add(new(bed, contender));
-    foreach (var roundTrip in ((int[])[arguments["near-ms"], arguments["far-ms"]]).Where(ms => ms > 0))
-    {
-        await results[^1].RunAsync(roundTrip, arguments["rounds"]);
-    }
-
-    await bed.RunAsync("bed", ["cut", "pg04", .. contender.Nodes]);
-}
-
-var (measurements, lost) = (results.SelectMany(result => result.Measurements).ToList(), results.Sum(result => result.LostCommits));
+var (measurements, lost) = arguments["sites"] > 0 ? await MeasureSitesAsync() : await MeasureContendersAsync();
 if (arguments.Json)
 {
     BenchOutput.Object(new { bench = "networks", machine = BenchOutput.Machine(), measurements, lost_commits = lost });
@@ -72,4 +58,31 @@ else
     Console.Out.WriteLine(FormattableString.Invariant($"lost commits: {lost}\n{machine}"));
 }
 
-return lost == 0 && !results[0].Measurements.Exists(measurement => measurement is { Fault: "planned", Errors: > 0 }) ? 0 : 1;
+var failed = measurements.Where(m => m is { Fault: "planned", Errors: > 0 });
+return lost == 0 && failed.All(m => m.Contender.StartsWith("Patroni", StringComparison.Ordinal)) ? 0 : 1;
+
+async Task<(List<Measurement>, int)> MeasureSitesAsync()
+{
+    var sites = new SiteRounds(bed, ours, arguments["near-ms"], arguments["far-ms"]);
+    await sites.RunAsync(arguments["rounds"]);
+    return (sites.Measurements, sites.LostCommits);
+}
+
+async Task<(List<Measurement>, int)> MeasureContendersAsync()
+{
+    List<FailoverRounds> results = [];
+    foreach (var contender in (IContender[])(arguments["patroni"] > 0 ? [ours, new PatroniCluster(bed)] : [ours]))
+    {
+        bed.Switch.RoundTrip = TimeSpan.Zero;
+        await contender.CreateAsync();
+        results.Add(new(bed, contender));
+        foreach (var roundTrip in ((int[])[arguments["near-ms"], arguments["far-ms"]]).Where(ms => ms > 0))
+        {
+            await results[^1].RunAsync(roundTrip, arguments["rounds"]);
+        }
+
+        await bed.RunAsync("bed", ["cut", "pg04", .. contender.Nodes]);
+    }
+
+    return ([.. results.SelectMany(result => result.Measurements)], results.Sum(result => result.LostCommits));
+}

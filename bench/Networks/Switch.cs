@@ -20,10 +20,17 @@ internal sealed partial class Switch
     private const int ApplicationPort = 4;
 
     private readonly int[] _devices = [.. Enumerable.Range(0, Ports).Select(port => OpenTap(DeviceOf(port)))];
-    private readonly BlockingCollection<(long Due, int Port, byte[] Frame)> _delayed = [];
+
+    // One queue for each delay, so that each is in the order of delivery.
+    private readonly BlockingCollection<(long Due, int Port, byte[] Frame)> _withinSite = [], _betweenSites = [];
     private int _cutPorts;
 
     public TimeSpan RoundTrip { get; set; }
+
+    public TimeSpan SiteRoundTrip { get; set; }
+
+    /// <summary>The place of each port. Frames between two places take <see cref="SiteRoundTrip"/>.</summary>
+    public string?[] Sites { get; } = new string[Ports];
 
     /// <summary>The share of the frames between two hosts that is dropped. The workstation loses none.</summary>
     public double Loss { get; set; }
@@ -36,7 +43,8 @@ internal sealed partial class Switch
     /// <summary>Forwards frames until the process exits.</summary>
     public void Start()
     {
-        foreach (var work in Enumerable.Range(0, Ports).Select(port => (ThreadStart)(() => Receive(port))).Append(Deliver))
+        var receivers = Enumerable.Range(0, Ports).Select(port => (ThreadStart)(() => Receive(port)));
+        foreach (var work in receivers.Append(() => Deliver(_withinSite)).Append(() => Deliver(_betweenSites)))
         {
             new Thread(work) { IsBackground = true }.Start();
         }
@@ -88,20 +96,21 @@ internal sealed partial class Switch
             return;
         }
 
-        if (isLocal || RoundTrip == TimeSpan.Zero)
+        var (queue, roundTrip) = Sites[from] == Sites[to] ? (_withinSite, RoundTrip) : (_betweenSites, SiteRoundTrip);
+        if (isLocal || roundTrip == TimeSpan.Zero)
         {
             _ = Write(_devices[to], frame, frame.Length);
         }
         else
         {
-            _delayed.Add((Stopwatch.GetTimestamp() + (long)(RoundTrip.TotalSeconds / 2 * Stopwatch.Frequency), to, frame));
+            queue.Add((Stopwatch.GetTimestamp() + (long)(roundTrip.TotalSeconds / 2 * Stopwatch.Frequency), to, frame));
         }
     }
 
-    private void Deliver()
+    private void Deliver(BlockingCollection<(long Due, int Port, byte[] Frame)> queue)
     {
         _ = SetPriority(0, 0, -20);
-        foreach (var (due, port, frame) in _delayed.GetConsumingEnumerable())
+        foreach (var (due, port, frame) in queue.GetConsumingEnumerable())
         {
             if (Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), due).TotalMicroseconds is > 0 and var left)
             {
