@@ -14,13 +14,13 @@ $seen.Moves = Measure-Client $routes {
         $site = Get-OtherSite
         Invoke-PgFailover -Site $site -Verbose -ErrorAction Continue 4>&1 | Where-Object { "$_" -match "^$step\b.* done in " } | ForEach-Object { Set-Link -Cut }
         Wait-Until { Get-Writable ($main + $remote) } 'a primary'
-        $writable = Get-Writable ($main + $remote)
+        $writable = @(Get-Writable ($main + $remote))
         Wait-Write $routes[$writable[0] -in $main ? 'main' : 'b']
         Set-Link
         Wait-Healthy
         $null = Invoke-PgFailover -Site $site
         Wait-Healthy
-        @{ Step = $step; Writable = @($writable); IsFinished = (Get-PgCluster).ActiveSite -eq $site }
+        @{ Step = $step; Writable = $writable; IsFinished = (Get-PgCluster).ActiveSite -eq $site }
     }
     Invoke-PgFailover -Site main
 }

@@ -22,6 +22,9 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
     /// <summary>The servers of a site that runs on behind a cut link after a forced move. Their commits are not the cluster's.</summary>
     public List<Server> Abandoned { get; } = [];
 
+    /// <summary>The primaries that an operator has declared to be down while their watchdog was disarmed.</summary>
+    public HashSet<Postmaster?> Waived { get; } = [];
+
     public int Commits { get; private set; }
 
     public WalRecord? Latest => _commits.LastOrDefault()?.Commit;
@@ -74,7 +77,9 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
 
     public void Acknowledged(Server primary, WalRecord commit)
     {
-        if (primary == Intruder || Abandoned.Contains(primary))
+        // A forced move cannot detach the synchronous standbys of an isolated site.
+        if (primary == Intruder || Abandoned.Contains(primary)
+            || (Waived.Contains(primary.Postmaster) && cluster.Config.AreApart(primary.Name, cluster.LastLeader?.Node)))
         {
             return;
         }

@@ -1,6 +1,5 @@
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Tests.Simulation.Cluster;
-using PgCluster.Tests.Simulation.Postgres;
 
 namespace PgCluster.Tests.Simulation.Oracles;
 
@@ -12,7 +11,6 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
     private readonly Node[] _nodes = [.. cluster.Nodes];
 
     // The servers without an armed watchdog that an operator has declared stopped, with a forced failover or a restore.
-    private readonly HashSet<Postmaster?> _waived = [];
     private OperationDecision? _decision;
     private RestoreRecord? _restore;
 
@@ -22,7 +20,7 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
         Node? writer = null;
         foreach (var node in _nodes)
         {
-            if (node.Server.AcceptsWrites && !node.Guard.HasMissedDeadline && !_waived.Contains(node.Server.Postmaster)
+            if (node.Server.AcceptsWrites && !node.Guard.HasMissedDeadline && !cluster.Ledger.Waived.Contains(node.Server.Postmaster)
                 && !cluster.Ledger.Abandoned.Contains(node.Server))
             {
                 if (writer is not null)
@@ -54,14 +52,14 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
         if (!ReferenceEquals(_restore, cluster.Records.Restore) && (_restore = cluster.Records.Restore) is not null
             && cluster.Records.Leader is null && cluster.LastLeader is { MayStillRun: true } unreachable)
         {
-            _waived.Add(cluster[unreachable.Node].Server.Postmaster);
+            cluster.Ledger.Waived.Add(cluster[unreachable.Node].Server.Postmaster);
         }
 
         if (!ReferenceEquals(_decision, cluster.Records.Decision)
             && (_decision = cluster.Records.Decision) is { State: DecisionState.Promoted, Id: var id }
             && cluster.Operator.Forced.ContainsKey(id) && cluster.Records.Predecessor is ({ MayStillRun: true } old, _))
         {
-            _waived.Add(cluster[old.Node].Server.Postmaster);
+            cluster.Ledger.Waived.Add(cluster[old.Node].Server.Postmaster);
         }
     }
 }
