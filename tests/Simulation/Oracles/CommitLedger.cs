@@ -25,6 +25,9 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
     /// <summary>The primaries that an operator has declared to be down while their watchdog was disarmed.</summary>
     public HashSet<Postmaster?> Waived { get; } = [];
 
+    /// <summary>True from a failover with -AllowDataLoss until a primary accepts writes, which need not be its target.</summary>
+    public bool IsLossAccepted { get; set; }
+
     public int Commits { get; private set; }
 
     public WalRecord? Latest => _commits.LastOrDefault()?.Commit;
@@ -71,7 +74,7 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
         }
 
         _commits.RemoveAll(c => c.Commit.End > kept);
-        _opened = (primary, wal);
+        (_opened, IsLossAccepted) = ((primary, wal), false);
         PrimaryOpened?.Invoke(primary);
     }
 
@@ -123,7 +126,7 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
         var operation = records.Decision is { State: DecisionState.Promoted } decision && decision.Target == primary.Name
             && wal.Timeline != _opened?.Wal.Timeline && records.Operations.Contains(decision.Id) ? decision.Id : null;
         cluster.World.Trace?.Write("ledger", $"{primary.Name} lacks {lost.Count} commits, up to {lost[^1].Commit}");
-        if (cluster.Operator.Forced.GetValueOrDefault(operation ?? "") is { AllowDataLoss: true }
+        if (cluster.Operator.Forced.GetValueOrDefault(operation ?? "") is { AllowDataLoss: true } || IsLossAccepted
             || (lost[^1].Commit.Timeline > wal.Timeline && HasNoWitness(primary)))
         {
             return;

@@ -57,9 +57,13 @@ internal sealed class SingleWriter(SimulatedCluster cluster)
 
         if (!ReferenceEquals(_decision, cluster.Records.Decision)
             && (_decision = cluster.Records.Decision) is { State: DecisionState.Promoted, Id: var id }
-            && cluster.Operator.Forced.ContainsKey(id) && cluster.Records.Predecessor is ({ MayStillRun: true } old, _))
+            && cluster.Operator.Forced.TryGetValue(id, out var forced))
         {
-            cluster.Ledger.Waived.Add(cluster[old.Node].Server.Postmaster);
+            cluster.Ledger.IsLossAccepted |= forced.AllowDataLoss;
+            if (cluster.Records.Predecessor is ({ MayStillRun: true } old, _))
+            {
+                cluster.Ledger.Waived.Add(cluster[old.Node].Server.Postmaster);
+            }
         }
     }
 }
