@@ -78,6 +78,11 @@ Describe 'A second site without a witness' -Tag Cluster, Soak -Skip:(-not (Test-
         $seen.Drift | Should -BeNullOrEmpty
     }
 
+    It 'takes at most one base backup across the link' {
+        $seen.Added.Sources | Should -Not -BeNullOrEmpty
+        @(@($seen.Added.Sources) -match 'base backup of pg0[123]').Count | Should -BeLessOrEqual 1
+    }
+
     It 'replaces a lost site with its settings and history' {
         $seen.Lost.Remedy | Should -Match 'Invoke-PgFailover -Site b -Force -AllowDataLoss'
         $seen.Lost.Refusal | Should -Match 'AllowDataLoss'
@@ -124,7 +129,7 @@ Describe 'Faults of the link between two sites' -Tag Cluster, Soak -Skip:(-not (
 
     It 'leaves one primary after a cut at any step of a move, which can then be repeated' {
         $seen.Cuts.Step | Should -Contain promote
-        $seen.Cuts | Where-Object { $_.Writable.Count -ne 1 -or -not $_.IsFinished } | Should -BeNullOrEmpty
+        $seen.Cuts | Where-Object { -not $_.WasCut -or $_.Writable.Count -ne 1 -or -not $_.IsFinished } | Should -BeNullOrEmpty
     }
 
     It 'rewinds a remote site that is ahead of the next primary' {

@@ -12,7 +12,8 @@ $seen.Moves = Measure-Client $routes {
     $seen.Cuts = foreach ($step in $steps) {
         Write-Phase "a cut after the step $step"
         $site = Get-OtherSite
-        Invoke-PgFailover -Site $site -Verbose -ErrorAction Continue 4>&1 | Where-Object { "$_" -match "^$step\b.* done in " } | ForEach-Object { Set-Link -Cut }
+        $wasCut = Invoke-PgFailover -Site $site -Verbose -ErrorAction Continue 4>&1 | Where-Object { "$_" -match "^$step\b.* done in " } |
+            ForEach-Object { Set-Link -Cut; $true }
         Wait-Until { Get-Writable ($main + $remote) } 'a primary'
         $writable = @(Get-Writable ($main + $remote))
         Wait-Write $routes[$writable[0] -in $main ? 'main' : 'b']
@@ -20,7 +21,7 @@ $seen.Moves = Measure-Client $routes {
         Wait-Healthy
         $null = Invoke-PgFailover -Site $site
         Wait-Healthy
-        @{ Step = $step; Writable = $writable; IsFinished = (Get-PgCluster).ActiveSite -eq $site }
+        @{ Step = $step; WasCut = [bool]$wasCut; Writable = $writable; IsFinished = (Get-PgCluster).ActiveSite -eq $site }
     }
     Invoke-PgFailover -Site main
 }
