@@ -145,6 +145,10 @@ Describe 'Faults of the link between two sites' -Tag Cluster, Soak -Skip:(-not (
         $seen.Successors | Should -HaveCount 3
         $seen.Successors | Should -BeIn 'pg01', 'pg02', 'pg03'
     }
+
+    It 'asks for no repair of a standby that waited for the link' {
+        $seen.Moves.History + $seen.Cut.History -match '^rejoin NeedsOperator' | Should -BeNullOrEmpty
+    }
 }
 
 Describe 'Operations across two sites' -Tag Cluster, Soak -Skip:(-not (Test-Bed)) {

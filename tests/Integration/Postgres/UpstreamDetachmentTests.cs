@@ -271,7 +271,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token)).ReceivedLsn);
         await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM t");
-        Assert.Contains("keepalives_idle=7", await _lab.QueryAsync("pg02", "SHOW primary_conninfo"), StringComparison.Ordinal);
+        Assert.Matches("keepalives_idle=7.* tcp_user_timeout=30000", await _lab.QueryAsync("pg02", "SHOW primary_conninfo"));
         Assert.False(File.Exists(Path.Combine(_lab.Options("pg02").DataDirectory, UpstreamConfig.DetachedConnectionFile)));
     }
 

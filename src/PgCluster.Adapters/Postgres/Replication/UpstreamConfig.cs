@@ -38,7 +38,7 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
     internal bool SetUpstream(PostgresAutoConf conf, UpstreamAddress upstream, string? inForce = null) =>
         StandbySettings.ClearRecoveryTargets(conf) | (server.Options.UpstreamElsewhere
             ? conf.Remove("primary_conninfo") | conf.Remove("recovery_target_timeline") | conf.Remove("primary_slot_name")
-            : conf.Set("primary_conninfo", WithDatabase(BuildConnectionInfo(ExistingConnectionInfo(conf) ?? inForce, upstream)))
+            : conf.Set("primary_conninfo", WithDefaults(BuildConnectionInfo(ExistingConnectionInfo(conf) ?? inForce, upstream)))
             | conf.Set("recovery_target_timeline", "latest")
             | (upstream.Slot is { } slot && (slot.Length > 0 || conf.Get("primary_slot_name") is not null)
                 && conf.Set("primary_slot_name", slot)));
@@ -106,10 +106,21 @@ internal sealed class UpstreamConfig(ServerInstance server, ServerSql db, Server
         }
     }
 
-    /// <summary>Streaming needs no database, but the synchronization of logical slots (PostgreSQL 17 and later) does.</summary>
-    private string WithDatabase(string primaryConnectionInfo) =>
-        PostgresBinaries.ReadMajor(server.Options.DataDirectory) is null or >= LogicalSlots.FirstVersion
-            && ConnectionInfo.TryParse(primaryConnectionInfo) is { } info && info["dbname"] is null or ""
-            ? info.With("dbname", server.Database.Configured).ToString()
-            : primaryConnectionInfo;
+    /// <summary>Adds the options that only the server needs, unless the operator has set them.</summary>
+    private string WithDefaults(string primaryConnectionInfo)
+    {
+        var given = ConnectionInfo.TryParse(primaryConnectionInfo) ?? ConnectionInfo.Empty;
+
+        // The WAL receiver ignores connect_timeout. After a partition, the kernel would repeat its attempt only up to a minute later.
+        var info = given.With("tcp_user_timeout", given["tcp_user_timeout"] ?? UpstreamLink.TcpUserTimeoutMs);
+
+        // Streaming needs no database, but the synchronization of logical slots (PostgreSQL 17 and later) does.
+        var major = PostgresBinaries.ReadMajor(server.Options.DataDirectory);
+        if (major is null or >= LogicalSlots.FirstVersion && info["dbname"] is null or "")
+        {
+            info = info.With("dbname", server.Database.Configured);
+        }
+
+        return info.SameAs(given) ? primaryConnectionInfo : info.ToString();
+    }
 }

@@ -7,9 +7,11 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>Connects to an upstream with the operator's options from primary_conninfo, such as sslmode.</summary>
 internal sealed class UpstreamLink
 {
+    internal const string TcpUserTimeoutMs = "30000";
+
     // Without these, a program that reads from a lost host would hang for hours, or indefinitely.
     private static readonly (string Keyword, string Value)[] Patience =
-        [("keepalives_idle", "10"), ("keepalives_interval", "2"), ("keepalives_count", "9"), ("tcp_user_timeout", "30000")];
+        [("keepalives_idle", "10"), ("keepalives_interval", "2"), ("keepalives_count", "9"), ("tcp_user_timeout", TcpUserTimeoutMs)];
 
     private readonly LocalPostgresOptions _options;
     private readonly ConnectionInfo _replication;
