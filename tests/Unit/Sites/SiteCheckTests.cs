@@ -63,6 +63,22 @@ public sealed class SiteCheckTests
     }
 
     [Fact]
+    public void A_site_that_waits_for_the_other_explains_its_own_stopped_servers()
+    {
+        var waiting = Node("a1") with { Report = Node("a1").Report! with { Site = new("main", false, null) { AwaitedSite = "b" } } };
+
+        var checks = RootCauses.Arrange(
+            [new("ServerRuns", CheckStatus.Failed, "") { Node = "a1" }, SiteCheckup.CheckLink(ViewOf(waiting, Silent("b1")))!]);
+
+        Assert.Equal([null, "Site"], checks.Select(check => check.CausedBy));
+    }
+
+    [Fact]
+    public void A_move_to_a_silent_site_names_the_link() => Assert.StartsWith(
+        "check the link", FailoverChecks.Agents(ViewOf(Node("a1"), Silent("b1")), new() { Site = "b" }, null).First().Remedy,
+        StringComparison.Ordinal);
+
+    [Fact]
     public void A_configuration_that_names_a_replaced_etcd_can_run_no_operation()
     {
         var moved = Node("b1") with { Report = Node("b1").Report! with { Site = new("b", false, null) { Store = new(2, ["b1"]) } } };

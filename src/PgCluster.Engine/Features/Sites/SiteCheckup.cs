@@ -35,7 +35,7 @@ internal static class SiteCheckup
                 $"if that site is lost, run Invoke-PgFailover -Site {site} -Force -AllowDataLoss"),
             null when !nodes[false].Any(node => node.IsRunningPrimary)
                 && nodes[false].Select(node => node.Report?.Site?.AwaitedSite).OfType<string>().FirstOrDefault() is { } silent => Failed(
-                nodes[true], $"no node is elected, because too few agents of the site {silent} respond, and it may have the primary",
+                view.Nodes, $"no node is elected, because too few agents of the site {silent} respond, and it may have the primary",
                 $"restore the link; if no move to {silent} was forced, run Invoke-PgFailover -Force"),
             null => new("Site", CheckStatus.Warning, $"no leader reports the lag of the site {site}", "check the primary first"),
             { IsReceiving: false } link => Failed(nodes[true], link.ToString(), remedy),

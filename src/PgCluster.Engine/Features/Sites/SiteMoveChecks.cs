@@ -32,8 +32,7 @@ internal static class SiteMoveChecks
 
     /// <summary>Null unless the requested target is not at the requested site, which by default is the active one.</summary>
     public static PreflightCheck? CheckTarget(ClusterView view, FailoverRequest request) =>
-        view.Nodes.FirstOrDefault(node => node.Name == request.Target)?.Node is { } target
-        && (request.Site is null ? target.IsRemote : target.Site != request.Site)
+        view.Nodes.FirstOrDefault(node => node.Name == request.Target)?.Node is { } target && !CandidateRule.IsAt(request.Site, target)
             ? new("Target", CheckStatus.Failed, $"{target.Name} is at the site {target.Site}, which -Site does not name",
                 $"use -Site {target.Site}, or choose another -Target", Reason.TargetNotEligible)
             : null;

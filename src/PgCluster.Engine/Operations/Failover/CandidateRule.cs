@@ -20,7 +20,7 @@ internal static class CandidateRule
     public static IReadOnlyList<CandidateVerdict> Judge(
         IReadOnlyList<NodeObservation> nodes, NodeObservation? primary, bool forced, long maxLagBytes, string? site = null)
     {
-        var elsewhere = nodes.Where(n => site is null ? n.Node.IsRemote : n.Node.Site != site).ToList();
+        var elsewhere = nodes.Where(n => !IsAt(site, n.Node)).ToList();
         nodes = [.. nodes.Except(elsewhere)];
 
         // A node that may never be promoted must not exclude the others. The commit quorum accounts for its WAL.
@@ -41,6 +41,9 @@ internal static class CandidateRule
             .. elsewhere.Select(n => new CandidateVerdict(n.Name, false, 0, [$"is at the site {n.Node.Site}, which -Site does not name"])),
         ];
     }
+
+    /// <param name="site">Null for the active site.</param>
+    public static bool IsAt(string? site, ClusterNode node) => site is null ? !node.IsRemote : node.Site == site;
 
     /// <summary>The published node is a standby again after a failed promotion, or when its disk was reverted.</summary>
     private static bool IsPrimary(NodeObservation node, NodeObservation? primary) =>

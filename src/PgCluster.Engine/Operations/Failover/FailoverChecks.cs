@@ -23,7 +23,9 @@ internal static class FailoverChecks
                 || StaysRemote(view, node.Node.Site, request));
             yield return new("AgentAnswers", optional ? CheckStatus.Warning : CheckStatus.Failed,
                 $"the agent of {node.Name}{OutOfService(view, node.Name)} does not respond: {node.Node.Evidence}",
-                optional ? "the failover continues without this node" : "start the agent, or use -Force to continue without this node",
+                optional ? "the failover continues without this node"
+                : $"{(node.Node.IsRemote ? "check the link between the sites, " : "")}start the agent, "
+                    + "or use -Force to continue without this node",
                 Reason.AgentUnreachable);
         }
 
