@@ -99,6 +99,32 @@ public sealed class RejoinTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Run", "all")]
+    public async Task A_node_that_is_rewound_from_an_idle_primary_after_a_segment_switch_reaches_consistency()
+    {
+        await _lab.StartAsync("", "pg01", "pg02");
+        await _lab.DivergeAsync();
+        await _lab["pg01"].Process.KillAsync(Token);
+        await _lab.QueryAsync("pg02", "ALTER SYSTEM SET synchronous_standby_names = 'pg01'");
+        await _lab.QueryAsync("pg02", "SELECT pg_reload_conf()");
+
+        // A switch writes nothing while the current segment is empty.
+        var rewind = _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), keepCopy: false, Token);
+        while (!rewind.IsCompleted)
+        {
+            await _lab.QueryAsync("pg02", "SELECT pg_switch_wal()");
+        }
+
+        await rewind;
+        var (_, consistentAt, _, _, _, _) = await ControlData.ReadAsync(
+            _lab.Options("pg01").DataDirectory, PostgresBinaries.Find(null, _lab.Options("pg01").BinDirectory), PostgresLab.Account,
+            TimeProvider.System, Token);
+        Assert.Equal("True", await _lab.QueryAsync("pg02", $"SELECT pg_current_wal_insert_lsn() > '{consistentAt}'"));
+        await _lab["pg01"].Process.StartAsync(Token);
+        await _lab.CatchesUpAsync("pg01", "pg02", Content);
+    }
+
+    [Fact]
     public async Task A_primary_that_was_shut_down_cleanly_only_follows()
     {
         await _lab.StartAsync("", "pg01", "pg02");

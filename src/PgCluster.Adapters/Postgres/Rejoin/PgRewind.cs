@@ -88,11 +88,7 @@ internal sealed class PgRewind(
         NodeFiles.Restore(_work.OwnFiles, dataDirectory, owner);
         await RefuseIfStartedAsync(cancellationToken);
         var changed = !File.Exists(SavedControl) || !File.ReadAllBytes(ControlPath).AsSpan().SequenceEqual(File.ReadAllBytes(SavedControl));
-        if (!changed)
-        {
-            await CutReceivedAsync(cancellationToken);
-        }
-
+        await (changed ? AdvanceSourceAsync(cancellationToken) : CutReceivedAsync(cancellationToken));
         return changed;
     }
 
@@ -266,6 +262,16 @@ internal sealed class PgRewind(
             "pg_rewind",
             ["--target-pgdata=" + dataDirectory, "--source-server=" + source, "--no-ensure-shutdown", .. archive],
             environment, progress, cancellationToken);
+    }
+
+    /// <summary>
+    /// The node accepts connections only after it has replayed up to the source's insert position. On an empty page, as after
+    /// archive_timeout, that position is beyond the last record, so an idle source must write another. This commit waits for no standby.
+    /// </summary>
+    private async Task AdvanceSourceAsync(CancellationToken cancellationToken)
+    {
+        await using var connection = await link.OpenAsync(cancellationToken);
+        await PostgresConnection.ScalarAsync(connection, "SELECT pg_current_xact_id()::text", cancellationToken);
     }
 
     /// <summary>pg_rewind considers only a standby's replayed WAL. Diverged WAL that was only received must be removed too.</summary>
