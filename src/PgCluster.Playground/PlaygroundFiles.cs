@@ -120,6 +120,10 @@ internal static class PlaygroundFiles
         Manager = state.Manager,
         Tls = tls,
         Backup = new BackupConfig { Repository = state.Backup ? paths.Backups : "" },
+
+        // The default mode, manual, is invalid with two sites.
+        Synchronous = state.Site is null ? new()
+            : new() { Mode = state.Synchronous ? NewClusterDefaults.Synchronous.Mode : SynchronousMode.Performance },
         Etcd = new EtcdConfig
         {
             Endpoints = EtcdEndpoints(state),
