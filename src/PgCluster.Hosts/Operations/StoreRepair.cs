@@ -29,7 +29,8 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
         return CreatePlan(OperationKinds.RepairStore, null, () =>
         {
             Add("rebuild", "restart etcd as its only member; a copy of its data stays", _seed is null ? [] : [_seed], RebuildAsync);
-            foreach (var members in _seed is null ? EtcdPlacement.Stages(Store.Members, _members) : [_members])
+            var repeatsCurrent = MovesMembers && UpdatesHosts && Fleet.Excluded.Count == 0;
+            foreach (var members in _seed is null ? EtcdPlacement.Stages(Store.Members, _members, repeatsCurrent) : [_members])
             {
                 Add("etcd", $"run etcd on {string.Join(", ", members.Keys)}", null,
                     token => Store.ChangeMembersAsync(members, _unhealthy, token));

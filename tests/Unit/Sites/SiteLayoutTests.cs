@@ -51,11 +51,13 @@ public sealed class SiteLayoutTests
     [InlineData("a1 a2 a3 b1", "a1 a2 a3", "b", "a1 a2 a3")]
     [InlineData("a1 a2 a3 b1 b2 b3", "a1 a2 a3", null, "a1 a2 a3")]
     [InlineData("a1 a2 a3 b1 b2 b3 w", "a1 a2 b1 b2 w", "b", "a1 a2 b1 b2 w")]
-    public void Without_a_witness_etcd_follows_the_active_site_in_stages(string hosts, string before, string? site, string stages)
+    [InlineData("a1 a2 a3 b1 b2 b3", "a1 b1 b2", "b", "a1 b1 b2, b1 b2 b3", true)]
+    public void Without_a_witness_etcd_follows_the_active_site_in_stages(
+        string hosts, string before, string? site, string stages, bool wasInterrupted = false)
     {
         var config = ClusterOf(hosts, before);
 
-        var lists = EtcdPlacement.Stages(EtcdPlacement.Current(config), EtcdPlacement.WithActiveSite(config, site));
+        var lists = EtcdPlacement.Stages(EtcdPlacement.Current(config), EtcdPlacement.WithActiveSite(config, site), wasInterrupted);
 
         Assert.Equal(stages, string.Join(", ", lists.Select(members => string.Join(' ', members.Keys.Order()))));
     }
