@@ -1,6 +1,26 @@
 # Area: Sites
 BeforeDiscovery { . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1') }
 
+Describe 'A playground with a second site' -Tag Cluster {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        Import-Module (Get-PackedModule)
+        $name = "sites$PID"
+        $null = New-PgPlayground $name -Nodes 4 -Site b | Connect-PgCluster
+    }
+
+    AfterAll {
+        Get-PgClusterSession | Disconnect-PgCluster
+        Remove-PgPlayground $name -Confirm:$false
+    }
+
+    It 'moves to the site <_>' -ForEach 'b', 'main' {
+        $null = Wait-PgClusterNode
+        (Invoke-PgFailover -Site $_ -Confirm:$false).Outcome | Should -Be Succeeded
+        (Get-PgCluster).ActiveSite | Should -Be $_
+    }
+}
+
 Describe 'A second site with a witness' -Tag Cluster -Skip:(-not (Test-Bed)) {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')
@@ -41,6 +61,7 @@ Describe 'A second site with a witness' -Tag Cluster -Skip:(-not (Test-Bed)) {
         $seen.Read | Should -BeIn '10.0.0.14', '10.0.0.15'
         $seen.Causes.Name | Should -Be 'Site'
         $seen.Causes.Evidence | Should -Match 'receives no WAL, and is [1-9]\d* bytes and at least [\d.]+ s behind'
+        "$($seen.Metrics)" | Should -Match 'site_receiving\S* 0 .*site_lag_bytes\S* [1-9]'
         $seen.BehindCut | Should -Be 'Succeeded', 'Succeeded'
     }
 

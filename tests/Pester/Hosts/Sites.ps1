@@ -3,6 +3,7 @@
 
 $ConfirmPreference = 'None'
 $main, $remote = ('pg01', 'pg02', 'pg03'), ('pg04', 'pg05')
+$events = '/var/lib/postgresql/events'
 Mount-Repository
 bed boot @main @remote pg06
 $null = New-PgCluster shop -Node $main -AllowFrom 10.0.0.0/24 -VirtualAddress 10.0.0.10 -BackupRepository /mnt/backup/shop
@@ -12,6 +13,7 @@ $routes = [ordered]@{ main = Get-Uri 10.0.0.10; b = Get-Uri 10.0.0.20 }
 $seen.Addition = Measure-Client @{ main = $routes.main } {
     Add-PgClusterNode pg04 -Install -Site b
     Add-Content shop/cluster.toml '[[sites]]', 'name = "b"', 'virtual_address = "10.0.0.20"'
+    Add-Content shop/cluster.toml '[[notifications]]', 'name = "file"', 'type = "program"', "command = ['tee', '-a', '$events']"
     Add-PgClusterNode pg05 -Install -Site B
     Add-PgClusterNode pg06 -Install -Witness
 }
@@ -40,6 +42,9 @@ $seen.Cut = Measure-Client @{ main = $routes.main } {
     Wait-Until { (Get-PgCluster).RemoteLagSeconds -gt 20 } 'the lag to grow'
     $seen.Read = Get-Output { psql -XAtc 'SELECT inet_server_addr()' ($routes.b -replace '/shop\?', '/shop_ro?') }
     $seen.Causes = @(Get-Cause | Select-Object Name, Evidence)
+    $seen.Metrics = (curl -sS --noproxy '*' --cacert shop/tls/ca.pem --cert shop/tls/host.pem --key shop/tls/host.key `
+            "https://$(Get-Address (Get-PgCluster).Primary):8433/metrics") -match '^pgcluster_site_'
+    Wait-Until { $main | Where-Object { Test-Program { ssh $_ grep -q SiteDisconnected $events } } } 'the notification of the cut'
     $seen.BehindCut = (Set-PgClusterSetting work_mem 9MB), (Invoke-PgFailover) | ForEach-Object { "$($_.Outcome)" }
     Wait-Standby
     Set-Link
