@@ -19,12 +19,12 @@ internal sealed class PrimaryKeyStream(
     public IAsyncEnumerable<KeyedValue> ReadAllAsync(CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(pollInterval, TimeSpan.Zero);
-        var values = Channel.CreateUnbounded<KeyedValue>(new UnboundedChannelOptions { SingleReader = true });
+        var values = Channel.CreateUnbounded<(KeyedValue, long)>(new UnboundedChannelOptions { SingleReader = true });
         return Loops.MergeAsync(values, stop => keys.SelectMany(key => Track(key, values.Writer, stop)), cancellationToken)
-            .WithRisingRevisions(CancellationToken.None).WithOneAbsence(CancellationToken.None);
+            .InOrderOfReading(CancellationToken.None).WithOneAbsence(CancellationToken.None);
     }
 
-    private Task[] Track(string key, ChannelWriter<KeyedValue> values, CancellationToken cancellationToken)
+    private Task[] Track(string key, ChannelWriter<(KeyedValue, long)> values, CancellationToken cancellationToken)
     {
         var loop = new KeyLoop(store, key, isPrefix: false, WatchRetry, time, e => PoolingLog.WatchFailed(logger, key, e.Message))
         {
@@ -32,8 +32,8 @@ internal sealed class PrimaryKeyStream(
         };
         return [loop.RunAsync(Write, cancellationToken), PollAsync()];
 
-        void Write(StoreEvent change) =>
-            values.TryWrite(new KeyedValue(key, change.After?.Value, change.After?.ModRevision ?? change.Revision, store.Generation));
+        void Write(StoreEvent change) => values.TryWrite(
+            (new(key, change.After?.Value, change.After?.ModRevision ?? change.Revision, store.Generation), change.Revision));
 
         async Task PollAsync()
         {

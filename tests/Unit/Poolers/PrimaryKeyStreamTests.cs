@@ -137,7 +137,7 @@ public sealed class PrimaryKeyStreamTests
 
     // Includes another key with the same prefix, which must be ignored.
     private void Stored(string value, long revision) => _store.ListAsync(Key, Arg.Any<CancellationToken>()).Returns(
-        new StoreRange([new StoreEntry(Key, value, 1, revision, 1), new StoreEntry(Key + "/lock", "x", 1, 99, 1)], 99));
+        new StoreRange([new StoreEntry(Key, value, 1, revision, 1), new StoreEntry(Key + "/lock", "x", 1, 3, 1)], revision));
 
     private void Absent(long revision) => _store.ListAsync(Key, Arg.Any<CancellationToken>()).Returns(
         new StoreRange([new StoreEntry(Key + "/lock", "x", 1, 99, 1)], revision));

@@ -11,16 +11,25 @@ internal sealed record KeyedValue(string Key, string? Value, long Revision, int 
 /// <summary>Filters for a sequence of keyed values. Each filter remembers the last value that it passed for each key.</summary>
 internal static class KeyedValueOperators
 {
-    /// <summary>Drops values that are not newer than the last one of their key. A poll and the watch can overtake each other.</summary>
-    public static async IAsyncEnumerable<KeyedValue> WithRisingRevisions(
-        this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    /// <summary>
+    /// Passes the changes of each key in the order of the revisions at which they were read, because a poll and the watch can overtake
+    /// each other. A key's own revision can decrease, when etcd is restored with --bump-revision.
+    /// </summary>
+    public static async IAsyncEnumerable<KeyedValue> InOrderOfReading(
+        this IAsyncEnumerable<(KeyedValue Item, long ReadAt)> source,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        Dictionary<string, (int Generation, long Revision)> last = new(StringComparer.Ordinal);
-        await foreach (var item in source.WithCancellation(cancellationToken))
+        Dictionary<string, (KeyedValue Item, long ReadAt)> last = new(StringComparer.Ordinal);
+        await foreach (var (item, readAt) in source.WithCancellation(cancellationToken))
         {
-            if (!last.TryGetValue(item.Key, out var seen) || (item.Generation, item.Revision).CompareTo(seen) > 0)
+            if (last.TryGetValue(item.Key, out var seen) && (item.Generation, readAt).CompareTo((seen.Item.Generation, seen.ReadAt)) <= 0)
             {
-                last[item.Key] = (item.Generation, item.Revision);
+                continue;
+            }
+
+            last[item.Key] = (item, readAt);
+            if (item != seen.Item)
+            {
                 yield return item;
             }
         }
