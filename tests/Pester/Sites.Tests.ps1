@@ -113,6 +113,18 @@ Describe 'A second site without a witness' -Tag Cluster, Soak -Skip:(-not (Test-
         $seen.Kept.History | Should -Contain 'create-hosts'
     }
 
+    It 'tells the holder of an exported credential where etcd has moved' {
+        $seen.Reader.Warnings | Should -Match 'exported credential of monitor'
+        $seen.Reader.Remedy | Should -Match 'endpoints = .*10\.0\.0\.14'
+        $seen.Reader.Refusal | Should -Match 'monitor is not an operator'
+        $seen.Reader.Site | Should -Be b
+    }
+
+    It 'refuses a cluster directory from before a forced move, and rebuilds one with the new etcd' {
+        $seen.Outdated -match 'epoch = 2' | Should -HaveCount 3
+        $seen.Rebuilt | Should -Be 'pg01', 'pg02', 'pg03'
+    }
+
     It 'keeps the returning site from writing, rewinds it, and finds exactly the missing rows' {
         $seen.WritableWithoutLink | Should -BeNullOrEmpty
         $seen.ListedFirst | Should -Be f

@@ -8,6 +8,7 @@ namespace PgCluster.Adapters.Sites;
 internal sealed class SiteFiles(string cluster, OsAccount? owner = null, string folder = SiteFiles.Folder)
 {
     public const string Folder = "/var/lib/pgcluster";
+    public const string LocationSuffix = ".etcd.json";
 
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
@@ -15,7 +16,7 @@ internal sealed class SiteFiles(string cluster, OsAccount? owner = null, string 
     public string CopyFile => Path.Combine(folder, cluster + ".keys.json");
 
     /// <summary>The <see cref="StoreLocation"/> that overrides an older one in the configuration file.</summary>
-    public string LocationFile => Path.Combine(folder, cluster + ".etcd.json");
+    public string LocationFile => Path.Combine(folder, cluster + LocationSuffix);
 
     /// <summary>The configuration with the newest etcd that this host knows.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>

@@ -41,7 +41,7 @@ internal static class ConfigSchema
         {
             { "endpoints", Endpoints, e => e.Endpoints, (e, v) => e with { Endpoints = v }, "Client URLs of the etcd members." },
             { "epoch", Integer("number", 1, int.MaxValue), e => e.Epoch, (e, v) => e with { Epoch = v },
-                "Raised by a forced move that builds a new etcd at the other site. Do not edit it." },
+                "Raised by a forced move that builds a new etcd at the other site. Edit it only as the check StoreEpoch advises." },
             { "namespace", KeyPrefix, e => e.Namespace, (e, v) => e with { Namespace = v },
                 "Prefix of all etcd keys of this cluster. Empty for no prefix.", Fallback.From("/pgcluster/ followed by cluster.name") },
             { "user", Text, e => e.User, (e, v) => e with { User = v }, "etcd user name. Empty if etcd has no authentication." },

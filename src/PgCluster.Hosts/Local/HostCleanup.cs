@@ -79,16 +79,17 @@ internal sealed class HostCleanup(HostPlan plan)
     {
         if (HasEtcd)
         {
-            using (FileSystemIdentity.Of(HostPlan.AccountNamed("etcd")))
-            {
-                Delete(EtcdSettings.DataDirectory(Host.Config.Name), EtcdSettings.DataDirectory(Host.Config.Name) + ".before-*");
-            }
-
-            Delete(
-                $"{EtcdSettings.Folder}/ca.pem", EtcdSettings.HostFiles + "*", EtcdSettings.MemberFiles + "*", EtcdService.DropIn.Path,
-                EtcdSettings.File);
+            using var identity = FileSystemIdentity.Of(HostPlan.AccountNamed("etcd"));
+            Delete(EtcdSettings.DataDirectory(Host.Config.Name), EtcdSettings.DataDirectory(Host.Config.Name) + ".before-*");
         }
 
+        // A host that was never a member may have the certificates for a forced move.
+        if (HasEtcd || PemText.Read(DurableFile.ReadOrEmpty(EtcdSettings.MemberFiles + "pem"))?.Names[0] == EtcdSettings.MemberSubject)
+        {
+            Delete($"{EtcdSettings.Folder}/ca.pem", EtcdSettings.HostFiles + "*", EtcdSettings.MemberFiles + "*");
+        }
+
+        Delete(HasEtcd ? [EtcdService.DropIn.Path, EtcdSettings.File] : []);
         if (Host.Pooler is { } pooler)
         {
             using var identity = FileSystemIdentity.At(pooler.ConfigFile, plan.Account);

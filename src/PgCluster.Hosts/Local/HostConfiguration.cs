@@ -69,7 +69,10 @@ internal sealed class HostConfiguration(HostPlan plan)
         }
 
         HostFile Owned(FileCopy file) => new(file.Path, file.Content,
-            Path.GetDirectoryName(file.Path) == EtcdSettings.Folder ? HostPlan.AccountNamed("etcd") : file.IsSecret ? plan.Account : null);
+            Path.GetDirectoryName(file.Path) == EtcdSettings.Folder ? EtcdAccount() : file.IsSecret ? plan.Account : null);
+
+        // In a preview, the preceding order has not installed etcd.
+        OsAccount? EtcdAccount() => plan.Order.IsPreview ? OsAccount.Find("etcd") : HostPlan.AccountNamed("etcd");
     }
 
     private void PlanConfigFile()

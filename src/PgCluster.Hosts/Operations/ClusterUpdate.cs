@@ -11,7 +11,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
     private bool _startsArchiving;
     private bool _needsBackup;
 
-    protected bool HasExpired => Fleet.Hosts.Exists(host => host.HasExpiredCertificate);
+    protected bool HasExpired => Fleet.Hosts.Exists(Fleet.HasExpiredCertificate);
 
     /// <summary>True if etcd has no quorum while a member restarts.</summary>
     protected bool IsQuorumFragile => Store.Members.Keys.Except(Fleet.Excluded).Count() - 1 <= Store.Members.Count / 2;
@@ -131,7 +131,8 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
 
         // A daemon can be reloaded only while etcd works, which may need new certificates on all hosts.
         AddEach("certificates", "copy the certificates, and reload PostgreSQL and PgBouncer",
-            Fleet.Hosts.FindAll(host => host.HasExpiredCertificate || DueCertificates.Any(holder => holder.Split('@')[^1] == host.Name)),
+            Fleet.Hosts.FindAll(
+                host => Fleet.HasExpiredCertificate(host) || DueCertificates.Any(holder => holder.Split('@')[^1] == host.Name)),
             name => Fleet.Order(HostTask.Credentials, name));
     }
 

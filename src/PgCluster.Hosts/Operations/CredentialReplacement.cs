@@ -49,7 +49,7 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
         {
             if (file.Path == HostTexts.ConfigFile)
             {
-                Folder.Document = new(file.Content, Folder.ConfigFile);
+                Folder.Document = new ConfigDocument(file.Content, Folder.ConfigFile).WithNewer(hosts[0].Survey.Store);
             }
             else if (Folder.NameOf(file.Path) is { } name)
             {

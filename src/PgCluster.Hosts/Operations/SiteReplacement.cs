@@ -5,6 +5,7 @@ namespace PgCluster.Hosts;
 /// <summary>
 /// The forced move to a site whose counterpart was lost together with etcd. It builds a new etcd there from an agent's copy, with a higher
 /// epoch. No daemon uses that etcd before the cluster directory names it, so a repeated run either starts again or only finishes.
+/// It issues no certificate, because the keys of the CAs may be lost with that site.
 /// </summary>
 /// <param name="failover">Its site is normalized.</param>
 internal sealed class SiteReplacement(HostRequest request, FailoverRequest failover, TimeProvider time) : HostOperation(request, time)
@@ -18,7 +19,14 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
     [
         new("SiteLoss", CheckStatus.Warning, $"the site {Site} has the primary and etcd",
             $"when the site {LostSite} has returned, run Get-PgLostWrite and Update-PgCluster"),
+        .. Folder.IsManaged ? FolderChecks.ExportedEndpoints(Folder) :
+        [
+            new("OtherCredentials", CheckStatus.Warning, "readers and observers have no access to the new etcd",
+                $"copy {Folder.ConfigFile} to the cluster directory and to their credentials, and run Update-PgCluster"),
+        ],
     ];
+
+    protected override bool AppliesDirectory => false;
 
     private string Site => failover.Site!;
 
@@ -27,16 +35,18 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         var isBuilt = Folder.Config.StoreSite == Site;
-        _ = CheckDirectory() && Pass(CheckWaiver(), CheckTarget()) && await SurveyAsync(cancellationToken)
-            && (isBuilt || await ChooseAsync(cancellationToken));
+        _ = (Folder.IsManaged ? CheckDirectory() : Pass([.. FolderChecks.Layout(Folder), CheckRole()]))
+            && Pass(CheckWaiver(), CheckTarget()) && await SurveyAsync(cancellationToken)
+            && (isBuilt || ((Folder.IsManaged || await MatchesHostAsync(cancellationToken)) && await ChooseAsync(cancellationToken)));
         return CreatePlan(OperationKinds.ReplaceSite, null, () =>
         {
             if (!isBuilt)
             {
                 Add("etcd", "start a new etcd", [.. _members.Keys], StartEtcdAsync);
                 Add("keys", "load the copy of the lost etcd's keys", null, token => Store.LoadAsync(_copy!, LostSite, token));
-                AddUsers(enforces: Folder.Read(Folder.ReadersFile).Length > 0);
-                AddSave($"write the new etcd.endpoints and etcd.epoch to {Folder.ConfigFile}");
+                AddUsers(enforces: true);
+                Add("folder", $"write the new etcd.endpoints and etcd.epoch to {Folder.ConfigFile}", null,
+                    token => Task.Run(Folder.Save, token));
             }
 
             Add("daemons", "restart the daemons with the new etcd", Fleet.Names, token =>
@@ -50,6 +60,10 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
         await Tasks.RunAsync(async cluster => await cluster.PrepareAsync(failover, cancellationToken), cancellationToken);
         _hasMoved = true;
     }
+
+    private PreflightCheck? CheckRole() =>
+        StoreAccess.Users(Folder.Config, Folder.Readers).Contains(new(Folder.Holder!, CredentialRole.Operator)) ? null
+        : FolderChecks.Failed($"{Folder.Holder} is not an operator", $"connect with a copy of {HostTexts.Folder} of a node");
 
     private PreflightCheck? CheckWaiver() => failover.AllowDataLoss ? null : new(
         "EveryCommitVouchedFor", CheckStatus.Failed, $"etcd is lost with the site {LostSite}, so no node is known to have every commit",
@@ -81,15 +95,27 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
             "start the other members of etcd, or run Repair-PgCluster -LostNode with the lost hosts, or power this one off",
             Reason.SplitBrain);
 
+    /// <summary>A credential has no revisions that show whether its hosts and its etcd are still the cluster's.</summary>
+    private async Task<bool> MatchesHostAsync(CancellationToken cancellationToken)
+    {
+        var node = Fleet.Nodes[0];
+        var text = (await node.ReadFilesAsync(cancellationToken)).First(file => file.Path == HostTexts.ConfigFile).Content;
+        var current = (Folder.Document with { Text = text }).WithNewer(node.Survey.Store).Config;
+        return Pass(ConfigChanges.Between(Folder.Config, current).ToList() is not [_, ..] options ? null : FolderChecks.Failed(
+            $"{Folder.ConfigFile} differs from the file of {node.Name} in {string.Join(", ", options)}",
+            $"replace it with {HostTexts.ConfigFile} of {node.Name}, and connect again"));
+    }
+
     private async Task<bool> ChooseAsync(CancellationToken cancellationToken)
     {
         var results = await Task.WhenAll(
             Fleet.Nodes.Select(node => node.PreviewAsync([Fleet.Order(HostTask.ReadStoreCopy, node.Name)], cancellationToken)));
         _copy = results.Select(result => StoreCopy.FromJson(result[0].Files[0].Content))
             .Where(copy => copy?.Epoch == Folder.Config.Etcd.Epoch).MaxBy(copy => copy!.Revision);
-        _members = EtcdPlacement.At(Folder.Config, Site, Fleet.Names);
-        return _copy is null
-            ? Pass(new PreflightCheck("SiteLoss", CheckStatus.Failed, $"no node of the site {Site} has a copy of etcd's keys",
+        _members = EtcdPlacement.At(Folder.Config, Site, Fleet.Hosts.Where(host => host.HasMemberCertificate).Select(host => host.Name));
+        return _copy is null || _members.Count == 0
+            ? Pass(new PreflightCheck("SiteLoss", CheckStatus.Failed,
+                $"no node of the site {Site} has {(_copy is null ? "a copy of etcd's keys" : "a valid certificate for a member of etcd")}",
                 "run Repair-PgCluster -LostNode with the lost hosts, which starts etcd without data", Reason.NoQuorum))
             : Pass(
             [
@@ -106,11 +132,9 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
 
     private Task StartEtcdAsync(CancellationToken cancellationToken)
     {
-        Folder.Document = Folder.Document.WithEtcd(_members).Set("etcd", "epoch", Invariant($"{Folder.Config.Etcd.Epoch + 1}"));
-        Folder.RenewCertificates();
+        Folder.Document = Folder.Document.WithNewer(new(Folder.Config.Etcd.Epoch + 1, [.. _members.Values.Select(EtcdPlacement.Origin)]));
         return Task.WhenAll(_members.Keys.Select(name => Fleet[name].ApplyAsync(
             [
-                Fleet.Order(HostTask.Credentials, name),
                 Fleet.Order(HostTask.JoinEtcd, name) with
                 {
                     InitialCluster = EtcdSettings.InitialCluster(_members), IsNewCluster = true, RestrictsPeers = true,

@@ -11,9 +11,11 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
     private IReadOnlyList<string> _unhealthy = [];
     private string? _seed;
     private PreflightCheck? _nextStep;
+    private IReadOnlyList<PreflightCheck> _outdatedCredentials = [];
 
     /// <summary>The usual remedies would have the operator start the lost hosts.</summary>
-    public override IReadOnlyList<PreflightCheck> Warnings => _nextStep is null ? base.Warnings : [_nextStep];
+    public override IReadOnlyList<PreflightCheck> Warnings =>
+        [.. _nextStep is null ? base.Warnings : [_nextStep], .. _outdatedCredentials];
 
     /// <summary>True after planning if the members change.</summary>
     public bool MovesMembers => _members.Count > 0 && !_members.Keys.ToHashSet().SetEquals(Store.Members.Keys);
@@ -71,7 +73,7 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
     {
         _members = EtcdPlacement.After(Folder.Config, Fleet.Excluded, []);
         _unhealthy = await Store.UnhealthyAsync(cancellationToken);
-        if (_members.Count == 0 || Fleet.Hosts.Exists(host => host.HasExpiredCertificate))
+        if (_members.Count == 0 || Fleet.Hosts.Exists(Fleet.HasExpiredCertificate))
         {
             return Pass(_members.Count == 0
                 ? FolderChecks.Failed("etcd does not run on this cluster's hosts", "repair it with etcdctl")
@@ -82,6 +84,7 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
         {
             var active = Folder.Config.SiteOf((await Store.ReadStateAsync(cancellationToken)).LastLeader?.Node);
             _members = Fleet.Excluded.Count == 0 ? EtcdPlacement.WithActiveSite(Folder.Config, active) : _members;
+            _outdatedCredentials = MovesMembers && Folder.Config.HasSites ? [.. FolderChecks.ExportedEndpoints(Folder)] : [];
             return await ObserveAsync([], cancellationToken) && Pass(EtcdPlacement.Check(_members));
         }
 

@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Toml;
+using PgCluster.Engine.Features.Sites;
 
 namespace PgCluster.Hosts;
 
@@ -30,6 +31,11 @@ internal sealed partial record ConfigDocument(string Text, string File)
         members.Values.Select(EtcdPlacement.Origin).ToHashSet() is { Count: > 0 } urls && !urls.SetEquals(Config.Etcd.Endpoints)
             ? Set("etcd", "endpoints", List(urls))
             : this;
+
+    /// <summary>The document with the newer of its own etcd and this one.</summary>
+    public ConfigDocument WithNewer(StoreLocation? store) => store?.Epoch > Config.Etcd.Epoch
+        ? Set("etcd", "endpoints", List(store.Endpoints)).Set("etcd", "epoch", Invariant($"{store.Epoch}"))
+        : this;
 
     public ConfigDocument Append(string tables) => this with { Text = string.Concat(Tables) + tables.ReplaceLineEndings("\n") };
 

@@ -28,7 +28,7 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
 
     public bool RunsEtcd => EtcdMembers.ContainsKey(Name);
 
-    /// <summary>True also where a forced move would start a member, because that move must not depend on a download.</summary>
+    /// <summary>True also where a forced move would start a member. That move must need neither a download nor a CA key.</summary>
     public bool NeedsEtcd => RunsEtcd || (Kind != HostKind.Pooler && EtcdMembers.Count > 0 && Config.StoreSite is not null);
 
     /// <summary>Empty for a third place.</summary>

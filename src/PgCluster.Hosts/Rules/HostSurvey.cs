@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Text;
+using PgCluster.Engine.Features.Sites;
 
 namespace PgCluster.Hosts;
 
@@ -112,6 +113,9 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
 
     /// <summary>The revision of the cluster directory from which the host last took an order; null if it has recorded none.</summary>
     public string? Revision => Value("revision");
+
+    /// <summary>The etcd of the last forced move, which the host's cluster.toml may not name yet; null for none.</summary>
+    public StoreLocation? Store => StoreLocation.FromJson(Value("store"));
 
     public IEnumerable<string> OfferedPackages => _values["offer"].Select(offer => offer.Split(' ')[0]);
 

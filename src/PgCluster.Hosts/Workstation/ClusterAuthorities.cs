@@ -86,7 +86,7 @@ internal sealed class ClusterAuthorities(string path, TimeProvider time)
         .. FilesOf(host.Name, HostTexts.Folder).Select(file => file.Path.EndsWith("/tls/host.pem", StringComparison.Ordinal)
             ? file with { Content = file.Content + CrossCertificates }
             : file),
-        .. host.RunsEtcd ? MemberFilesOf(host.Name) : [],
+        .. host.NeedsEtcd ? MemberFilesOf(host.Name) : [],
     ];
 
     private IEnumerable<FileCopy> MemberFilesOf(string host) => Files(Etcd, MemberOf(host), EtcdSettings.Folder)
@@ -105,9 +105,8 @@ internal sealed class ClusterAuthorities(string path, TimeProvider time)
         CertificateHolder[] ofEtcd =
         [
             new(StoreAccess.Root, "", []),
-            .. EtcdPlacement.Current(config).Select(
-                member =>
-                    new CertificateHolder(MemberOf(member.Key), "", [member.Value.DnsSafeHost]) { Subject = EtcdSettings.MemberSubject }),
+            .. HostRoles.All(config).Where(host => host.NeedsEtcd).Select(
+                host => new CertificateHolder(MemberOf(host.Name), "", [host.Address]) { Subject = EtcdSettings.MemberSubject }),
         ];
         return FolderOf(config, authority).Holders([]).Concat(authority == Etcd ? ofEtcd : []).Where(holder => IsDue(authority, holder));
     }

@@ -25,6 +25,9 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
     /// <summary>True if New-PgCluster has created the directory. A manual setup may have its CAs in the same places.</summary>
     public bool IsManaged => Authorities.Exist && File.Exists(TargetsFile);
 
+    /// <summary>True for an exported credential, or a copy of a host's /etc/pgcluster. Neither has a key of a CA.</summary>
+    public bool IsCredential => !Authorities.Exist && Holder is not null && In().TrimEnd('/') != HostTexts.Folder;
+
     public ClusterAuthorities Authorities { get; } = new(path, time);
 
     public DirectoryRevisions Revisions => new(this);
@@ -41,8 +44,11 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
     public IEnumerable<string> Unsaved =>
         _drafts.Where(d => d.Value != PrivateFiles.Read(d.Key)).Select(d => d.Key).Concat(Document.Text == _saved ? [] : [ConfigFile]);
 
-    /// <summary>The name in this directory's own certificates.</summary>
-    public string Operator => PemText.Read(Read(In("tls", "host.pem")))?.Names[0] is { } name && Config.Tls.Operators.Contains(name)
+    /// <summary>The name in this directory's own certificates; null if it has none.</summary>
+    public string? Holder => PemText.Read(Read(In("tls", "host.pem")))?.Names[0];
+
+    /// <summary>The name that this directory's own certificates must have.</summary>
+    public string Operator => Holder is { } name && Config.Tls.Operators.Contains(name)
         ? name
         : Config.Tls.Operators.FirstOrDefault(ClusterBlueprint.Operator);
 

@@ -49,6 +49,13 @@ internal static class FolderChecks
             $"cluster.toml lists {name}, which was removed from the cluster", $"run Remove-PgClusterNode {name} -Uninstall")),
     ];
 
+    /// <summary>Names the holders whose cluster.toml no command updates when etcd moves.</summary>
+    public static IEnumerable<PreflightCheck> ExportedEndpoints(ClusterFolder folder) =>
+        StoreAccess.Users(folder.Config, folder.Readers).Keys.Except([folder.Operator, .. folder.Hosts.Select(host => host.Name)])
+            .Select(name => new PreflightCheck(
+                "OtherCredentials", CheckStatus.Warning, $"the exported credential of {name} names the former members of etcd",
+                $"replace its cluster.toml with {folder.ConfigFile}, and restart any daemon that uses it"));
+
     public static PreflightCheck Failed(string evidence, string remedy) =>
         new("ClusterDirectory", CheckStatus.Failed, evidence, remedy, Reason.InvalidConfiguration);
 }

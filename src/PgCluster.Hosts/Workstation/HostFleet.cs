@@ -1,4 +1,5 @@
 using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Sites;
 
 namespace PgCluster.Hosts;
 
@@ -86,6 +87,11 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     public bool IsOurs(ManagedHost host) => host.HasOwnName && host.Survey.Pem("tls/ca.pem") is { Length: > 0 } trusted
         && (Next.KnownAuthorities.Count == 0 || Next.KnownAuthorities.Any(authority => PemText.Contains(trusted, authority)));
 
+    /// <summary>A former member of etcd keeps a certificate that is neither used nor renewed.</summary>
+    public bool HasExpiredCertificate(ManagedHost host) =>
+        host.HasExpired("tls/host.pem", "etcd/host.pem")
+        || (RolesOf(host.Name).NeedsEtcd && host.HasExpired("../etcd/host.pem", "../etcd/member.pem"));
+
     public HostOrder Order(HostTask task, string name) => new(task, name, folder.Document.Text)
     {
         PostgresVersion = PostgresVersion,
@@ -130,10 +136,14 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
 
     /// <summary>Null if the host belongs to this copy of the directory, and accepts the certificates that it issues now.</summary>
     public PreflightCheck? CheckIdentity(ManagedHost host) => IsOurs(host)
-        ? HostChecks.Clock(host.Survey) ?? folder.Revisions.Check(host.Name, host.Survey.Revision)
+        ? HostChecks.Clock(host.Survey) ?? folder.Revisions.Check(host.Name, host.Survey.Revision) ?? CheckEpoch(host)
         : new("HostIdentity", CheckStatus.Failed,
             $"{host.Survey.Target.Destination} does not have the certificate that {folder.Path} has issued to {host.Name}",
             "check the file ssh-targets, and that this directory is not an old copy; "
                 + $"for an empty host, run Add-PgClusterNode {host.Name} -Install",
             Reason.ForeignServer);
+
+    /// <summary>A directory that predates a forced move would stop or overwrite the new etcd.</summary>
+    private PreflightCheck? CheckEpoch(ManagedHost host) =>
+        host.Survey.Store is { } store && store.Epoch > folder.Config.Etcd.Epoch ? StoreChecks.Outdated(host.Name, store) : null;
 }

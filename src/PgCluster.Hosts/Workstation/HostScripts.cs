@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Sites;
 
 namespace PgCluster.Hosts;
 
@@ -38,6 +39,7 @@ internal static class HostScripts
         dpkg-query --show -f '${db:Status-Status} package=${Version}\n' pgcluster 2>/dev/null | sed -n 's/^installed //p'
         echo "package_hash=$(cat {{PackageRecord}} 2>/dev/null)"
         echo "revision=$(cat {{DirectoryRevisions.HostFile}} 2>/dev/null)"
+        echo "store=$(cat {{SiteFiles.Folder}}/*{{SiteFiles.LocationSuffix}} 2>/dev/null | tr -d '\n')"
         awk '/^MemTotal:/ { printf "memory=%.0f\n", $2 * 1024 }' /proc/meminfo
         echo "memory=$(cat /sys/fs/cgroup/memory.max 2>/dev/null)"
         getent passwd | cut -d: -f1,3 | sed 's/^/user=/'

@@ -37,8 +37,9 @@ internal sealed class ManagedHost(HostSurvey survey, PackageFile? package, TimeP
     /// <summary>Null if the host has no certificate.</summary>
     public string? CertifiedName => PemText.Read(survey.Pem("tls/host.pem"))?.Names[0];
 
-    public bool HasExpiredCertificate => ((string[])["tls/host.pem", "etcd/host.pem", "../etcd/host.pem", "../etcd/member.pem"])
-        .Any(file => PemText.Read(survey.Pem(file))?.ExpiresAt < time.GetUtcNow());
+    public bool HasMemberCertificate => PemText.Read(survey.Pem("../etcd/member.pem"))?.ExpiresAt > time.GetUtcNow();
+
+    public bool HasExpired(params string[] files) => files.Any(file => PemText.Read(survey.Pem(file))?.ExpiresAt < time.GetUtcNow());
 
     public async Task InstallPackageAsync(CancellationToken cancellationToken)
     {

@@ -3,6 +3,11 @@
 
 function Get-BackupSource { $remote | ForEach-Object { ssh $_ 'journalctl --output cat --unit pgcluster-supervise | grep -i "base backup" || true' } }
 
+function Use-Folder([string] $Path) {
+    Get-PgClusterSession | Disconnect-PgCluster
+    $null = Connect-PgCluster "$Path/cluster.toml"
+}
+
 $ConfirmPreference = 'None'
 $main, $remote = ('pg01', 'pg02', 'pg03'), ('pg04', 'pg05', 'pg06')
 $routes = New-SiteCluster
@@ -14,17 +19,19 @@ Wait-Until { "$(Get-Upstream)" -match 'pg01 pg05$' } 'pg05 to replace pg04'
 bed boot pg04
 Wait-Healthy
 
+$null = Export-PgClusterCredential monitor -Path monitor
 $seen.Moves = Measure-Client $routes {
     $seen.Members = foreach ($site in 'b', 'b', 'main') {
         Write-Phase "a planned move to $site"
-        $reports = @(Invoke-PgFailover -Site $site)
+        $reports = @(Invoke-PgFailover -Site $site -WarningVariable warnings)
         Wait-Healthy
+        $seen.Reader ??= @{ Warnings = "$warnings"; Remedy = @(Test-PgCluster -Detailed -ConfigFile monitor/cluster.toml)[0].Remedy }
         "$($reports.Kind): $(Get-EtcdMember)"
     }
 }
 $seen.Drift = @(Get-Drift) + @($remote | ForEach-Object { ssh $_ 'pgrep -x etcd || true' })
 
-Write-Phase 'a power cut of the active site'
+Write-Phase 'a power cut of the active site, without the cluster directory'
 $null = Invoke-AsPostgres 'CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1)'
 Start-Sleep 2
 $beforeLoss = Get-Date
@@ -32,6 +39,9 @@ Set-Link -Cut
 $null = Invoke-AsPostgres 'INSERT INTO orders VALUES (2), (3)'
 $last = (Get-PgCluster).Primary
 bed cut @main
+$seen.Reader.Refusal = "$(Get-ErrorOf { Invoke-PgFailover -Site b -Force -AllowDataLoss -ConfigFile monitor/cluster.toml })"
+scp -qrp pg04:/etc/pgcluster rescue
+Use-Folder rescue
 $seen.Lost = @{ Remedy = @(Get-Cause)[0].Remedy; Refusal = "$(Get-ErrorOf { Invoke-PgFailover -Site b -Force })" }
 $seen.ForcedSeconds = (Measure-Command { $seen.Forced = Invoke-PgFailover -Site b -Force -AllowDataLoss; Wait-Write $routes.b }).TotalSeconds
 $seen.Forced = "$($seen.Forced.Kind) $($seen.Forced.Outcome): $($seen.Forced.Steps | ForEach-Object { "$($_.Name) $($_.ElapsedSeconds)" })"
@@ -40,6 +50,7 @@ $seen.Kept = @{
     Settings = @(Get-PgClusterSetting archive_timeout).Value | Select-Object -Unique
     History  = (Get-PgClusterHistory).Kind
 }
+$seen.Outdated = @("$(Get-ErrorOf { Invoke-PgFailover -Site b -Force -AllowDataLoss -ConfigFile shop/cluster.toml })")
 
 Write-Phase 'the return of that site'
 $seen.Return = Measure-Client @{ b = $routes.b } {
@@ -51,7 +62,12 @@ $seen.Return = Measure-Client @{ b = $routes.b } {
 }
 Wait-Write $routes.main
 $seen.LostWrites = @(Get-PgLostWrite -Node $last | Where-Object Table -Match orders | ForEach-Object { $_.NewValues['id'] })
+$seen.Outdated += 'Update-PgCluster', 'Repair-PgCluster' | ForEach-Object { "$(Get-ErrorOf { & $_ -ConfigFile shop/cluster.toml })" }
+Copy-Item rescue/cluster.toml shop
+Copy-Item rescue/cluster.toml monitor
+Use-Folder shop
 $null = Update-PgCluster
+$seen.Reader.Site = (Get-PgCluster -ConfigFile monitor/cluster.toml).ActiveSite
 $seen.Updated = @(Get-Problem) + @(Get-Drift) + @($main | ForEach-Object { ssh $_ 'pgrep -x etcd || true' })
 
 Write-Phase 'a forced move while the active site runs'
@@ -72,7 +88,13 @@ Set-Link
 $seen.StopSeconds = (Measure-Command { Wait-Until { -not (Get-Writable $seen.BehindCut) } 'the old primary to stop' }).TotalSeconds
 Wait-Healthy
 $seen.Rewound = @(Get-PgClusterHistory | Where-Object Kind -EQ rejoin | Select-Object -First 3).Why
-$null = Update-PgCluster
+
+Write-Phase 'a new cluster directory from a host whose file names the replaced etcd'
+Remove-Item shop -Recurse -Force
+$null = Update-PgCluster -NewCredentials -Path shop -FromHost pg01
+Copy-Item shop/tls/ca.pem application
+Use-Folder shop
+$seen.Rebuilt = Get-EtcdMember
 
 Write-Phase 'a power cut without a move'
 Set-Link -Cut

@@ -89,6 +89,21 @@ public sealed class SiteCheckTests
         Assert.Equal("a1", Assert.Single(StoreChecks.FindOlderStores(view with { StoreEpoch = 2 })).Node);
     }
 
+    [Theory]
+    [InlineData("https://b1:2379", true)]
+    [InlineData("https://a1:2379/", false)]
+    public void A_silent_etcd_is_outdated_only_if_the_primary_uses_none_of_its_members(string used, bool isOutdated)
+    {
+        var node = Node("b1");
+        var primary = new NodeObservation(node.Node with { Role = NodeRole.Primary }, node.Postgres! with { Role = NodeRole.Primary })
+        {
+            Report = node.Report! with { Site = new("b", false, null) { Store = new(1, [used]) } },
+        };
+        var view = ViewOf(primary) with { Store = new(false, 0, [new("https://a1:2379", false, false, "", "")]) };
+
+        Assert.Equal(isOutdated, StoreChecks.FindNewerStore(view) is not null);
+    }
+
     [Fact]
     public void An_etcd_without_a_quorum_is_a_lost_site_only_if_no_agent_responds_there()
     {

@@ -73,13 +73,14 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
 
         var prompt = new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster}{FailoverText.From(plan)} to {plan.To}")
         {
-            Change = FailoverText.Change(plan) + (store is { MustFollow: true } && !plan.Forced ? ", and then move etcd to that site" : ""),
+            Change = FailoverText.Change(plan)
+                + (store is { MustFollow: true, CanFollow: true } && !plan.Forced ? ", and then move etcd to that site" : ""),
             Summary = Summary,
             OnStop = ("failover", "the completed steps will be undone"),
         };
         var isConfirmed = await prompt.AskAsync();
         await (isConfirmed ? prompt.CarryOutAsync(cancellationToken) : Task.CompletedTask);
-        if (store is not null && !plan.Forced)
+        if (store is { CanFollow: true } && !plan.Forced)
         {
             await new SiteStoreMove(pipeline, _sessions, store, request).FollowAsync(cluster, isConfirmed, cancellationToken);
         }

@@ -6,7 +6,9 @@ namespace PgCluster.Engine.Features.Sites;
 internal sealed class SiteDuty(NodeContext node) : NodeDuty
 {
     private readonly NodeConfig[] _remote = [.. node.Config.Nodes.Where(other => other.Site != node.Self.Site)];
-    private readonly StoreLocation? _store = node.Config.Etcd.Epoch > 1 ? StoreLocation.Of(node.Config) : null;
+    private readonly StoreLocation? _store =
+        node.Config.Etcd.Epoch > 1 || node.Config.StoreSite is not null ? StoreLocation.Of(node.Config) : null;
+
     private (string? Term, LinkMeter Meter)? _measurement;
     private SiteLink? _link;
 

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Features.Sites;
 /// <param name="Link">Null except on the leader of a cluster with two sites.</param>
 internal sealed record SiteStatus(string Name, bool IsRemote, SiteLink? Link)
 {
-    /// <summary>The etcd that the agent uses; null for the cluster's first.</summary>
+    /// <summary>The etcd that the agent uses; null if that is the cluster's first, and does not move between sites.</summary>
     public StoreLocation? Store { get; init; }
 
     /// <summary>Why the agent has no current <see cref="StoreCopy"/>; null if it has one, or its site has etcd.</summary>

@@ -1,4 +1,5 @@
 using PgCluster.Engine.Operations;
+using static System.FormattableString;
 
 namespace PgCluster.Engine.Features.Sites;
 
@@ -6,13 +7,20 @@ namespace PgCluster.Engine.Features.Sites;
 internal static class StoreChecks
 {
     public const string Quorum = "SiteQuorum";
-    public const string Epoch = "StoreEpoch";
+    public const string Epoch = RootCauses.StoreEpoch;
 
-    /// <summary>Null unless the caller's configuration names an etcd that a forced move has replaced.</summary>
+    /// <summary>Null unless the caller's configuration names an etcd that was replaced, or whose members have all moved.</summary>
     public static PreflightCheck? FindNewerStore(ClusterView view) =>
-        view.Nodes.FirstOrDefault(node => EpochOf(node) > view.StoreEpoch) is not { } newer ? null : new(
-            Epoch, CheckStatus.Failed, $"the agent of {newer.Name} uses a newer etcd than this configuration, since a forced move",
-            "use the cluster directory from which that move was run, or export this credential again", Reason.InvalidConfiguration);
+        view.Nodes.FirstOrDefault(node => EpochOf(node) > view.StoreEpoch || LeadsThroughOtherMembers(node, view)) is { } newer
+            ? Outdated(newer.Name, newer.Report!.Site!.Store!)
+            : null;
+
+    /// <summary>The failure of a configuration that predates the etcd of this host.</summary>
+    public static PreflightCheck Outdated(string host, StoreLocation current) => new(
+        Epoch, CheckStatus.Failed, $"{host} uses another etcd than this configuration, since a move between the sites",
+        Invariant($"use the cluster.toml with which that move was run, or set epoch = {current.Epoch} and ")
+            + $"endpoints = [{string.Join(", ", current.Endpoints.Select(TomlText.Quote))}] in the table [etcd] of this one",
+        Reason.InvalidConfiguration);
 
     /// <summary>The agents that could still elect a leader in the replaced etcd.</summary>
     public static IEnumerable<PreflightCheck> FindOlderStores(ClusterView view) =>
@@ -29,7 +37,7 @@ internal static class StoreChecks
             ? null
             : new(RootCauses.Site, CheckStatus.Failed, $"neither etcd nor an agent of the site {site} responds",
                 $"if that site is lost, run Invoke-PgFailover -Site {view.Nodes.First(node => node.Node.Site != site).Node.Site} "
-                    + "-Force -AllowDataLoss with the cluster directory",
+                    + "-Force -AllowDataLoss",
                 Reason.NoQuorum) { Objects = [.. view.Nodes.Where(node => node.Node.Site == site).Select(node => node.Name)] };
 
     /// <summary>Null if the members are unknown, which HostLoss reports, or on the one machine of a playground.</summary>
@@ -67,6 +75,10 @@ internal static class StoreChecks
             _ => new(Quorum, CheckStatus.Passed, $"etcd is at the active site, and the site {other} has a copy of its keys"),
         };
     }
+
+    private static bool LeadsThroughOtherMembers(NodeObservation node, ClusterView view) =>
+        !view.Store.HasQuorum && node is { IsRunningPrimary: true, Report.Site.Store: { } used } && used.Epoch == view.StoreEpoch
+        && !view.Store.Endpoints.IntersectBy(used.Endpoints.Select(url => url.TrimEnd('/')), known => known.Endpoint).Any();
 
     private static int? EpochOf(NodeObservation node) => node.Report is null ? null : node.Report.Site?.Store?.Epoch ?? 1;
 }

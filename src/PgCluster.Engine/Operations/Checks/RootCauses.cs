@@ -6,6 +6,9 @@ internal static class RootCauses
     /// <summary>The check that explains every problem of the nodes in its <see cref="PreflightCheck.Objects"/>.</summary>
     public const string Site = "Site";
 
+    /// <summary>The check that explains why the configured etcd does not respond, although the cluster works.</summary>
+    public const string StoreEpoch = "StoreEpoch";
+
     private static readonly string[] WithoutStandby = ["Successor", "DataLossBound", "Consensus", "Cascade"];
 
     private static readonly string[] WithoutPrimary = [.. WithoutStandby, "OneLeader", "PublishedPrimary", "StandbyStreams"];
@@ -13,6 +16,7 @@ internal static class RootCauses
     // A cause precedes every cause that it can explain.
     private static readonly (string Name, string[] Consequences)[] Causes =
     [
+        (StoreEpoch, ["StoreQuorum"]),
         (Site, ["StoreQuorum", "StoreEndpoint", "HostLoss", "SiteQuorum", "OnePrimary"]),
         ("StoreQuorum", ["StoreEndpoint", "OnePrimary", .. WithoutPrimary]),
         ("StoreSpace", ["Consensus", "Successor", "OneLeader"]),
