@@ -15,6 +15,7 @@ internal static class AddressScenarios
         Moves("agent-killed", Seconds(12)), Moves("host-lost", Seconds(2), nodes: 2), Moves("isolated", Seconds(2), nodes: 5),
         Of("address-leaves-a-pooler-that-stays-down", StopPoolerAsync),
         Of("address-leaves-a-pooler-that-misses-a-failover", MissFailoverAsync),
+        Of("address-leaves-a-slow-agent-that-misses-a-failover", MissFailoverSlowlyAsync),
         new(ClusterSetup.Shipped().WithVirtualAddress(), new("address-moves-through-a-node-without-a-pooler", MoveIndirectlyAsync)),
         new(ClusterSetup.Shipped().WithPoolerOnEveryNode().WithVirtualAddress("move"), new("release-ends-a-callback", OvertakeAsync)),
         Of("address-leaves-a-drained-node", DrainAsync),
@@ -82,6 +83,21 @@ internal static class AddressScenarios
         scene.Cluster.Primary!.Server.Kill("by the fault");
         return ExpectMoveAsync(scene, Seconds(50));
     });
+
+    /// <summary>Every few seconds, a round of the holder takes longer than the responses of the others are valid.</summary>
+    private static async Task MissFailoverSlowlyAsync(Scene scene)
+    {
+        var (agent, failover) = (scene.Victim.Agent!.Process, MissFailoverAsync(scene));
+        while (!failover.IsCompleted)
+        {
+            await scene.World.Outside.After(Seconds(5));
+            agent.Freeze();
+            await scene.World.Outside.After(Seconds(2));
+            agent.Thaw();
+        }
+
+        await failover;
+    }
 
     private static async Task MoveIndirectlyAsync(Scene scene)
     {

@@ -123,7 +123,13 @@ internal sealed class AddressKeeper : IAddressAgent
 
     private void ConsiderHandover(Tenure tenure, IEnumerable<AddressStatus> others, CancellationToken cancellationToken)
     {
-        if (AddressRule.Choose(others.Where(other => other.Node != Self)) is not { } best
+        // In some rounds of a slow agent, all responses are outdated. That must not restart the wait for a handover.
+        if (others.Where(other => other.Node != Self).ToList() is not [_, ..] known)
+        {
+            return;
+        }
+
+        if (AddressRule.Choose(known) is not { } best
             || AddressRule.FindHandover(Status, best, _node.Config.Leader.Ttl + _timing.Timeout) is not var (why, after))
         {
             tenure.DoubtedAt = null;
