@@ -81,8 +81,9 @@ internal sealed class CommitLedger(SimulatedCluster cluster) : ICommitObserver
     public void Acknowledged(Server primary, WalRecord commit)
     {
         // A forced move cannot detach the synchronous standbys of an isolated site.
+        var isUnfenced = Waived.Contains(primary.Postmaster) || cluster[primary.Name].Guard.HasMissedDeadline;
         if (primary == Intruder || Abandoned.Contains(primary)
-            || (Waived.Contains(primary.Postmaster) && cluster.Config.AreApart(primary.Name, cluster.LastLeader?.Node)))
+            || (isUnfenced && cluster.Config.AreApart(primary.Name, cluster.LastLeader?.Node)))
         {
             return;
         }
