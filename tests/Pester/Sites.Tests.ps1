@@ -99,6 +99,8 @@ Describe 'A second site without a witness' -Tag Cluster, Soak -Skip:(-not (Test-
         $seen.Drift | Should -BeNullOrEmpty
     }
 
+    It 'warns of a move that leaves etcd behind' { $seen.LeftBehind | Should -Match 'Repair-PgCluster with the cluster directory' }
+
     It 'takes at most one base backup across the link' {
         $seen.Added.Sources | Should -Not -BeNullOrEmpty
         @(@($seen.Added.Sources) -match 'base backup of pg0[123]').Count | Should -BeLessOrEqual 1
@@ -107,6 +109,7 @@ Describe 'A second site without a witness' -Tag Cluster, Soak -Skip:(-not (Test-
     It 'replaces a lost site with its settings and history' {
         $seen.Lost.Remedy | Should -Match 'Invoke-PgFailover -Site b -Force -AllowDataLoss'
         $seen.Lost.Refusal | Should -Match 'AllowDataLoss'
+        $seen.NotPermitted | Should -Match 'check MayLoseData.*a copy of a node'
         $seen.Forced | Should -Match '^replace-site Succeeded'
         $seen.Kept.Orders | Should -Be 1
         $seen.Kept.Settings | Should -Be '1min'
@@ -116,7 +119,6 @@ Describe 'A second site without a witness' -Tag Cluster, Soak -Skip:(-not (Test-
     It 'tells the holder of an exported credential where etcd has moved' {
         $seen.Reader.Warnings | Should -Match 'exported credential of monitor'
         $seen.Reader.Remedy | Should -Match 'endpoints = .*10\.0\.0\.14'
-        $seen.Reader.Refusal | Should -Match 'monitor is not an operator'
         $seen.Reader.Site | Should -Be b
     }
 

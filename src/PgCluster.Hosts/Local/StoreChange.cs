@@ -8,8 +8,12 @@ internal sealed class StoreChange(HostPlan plan)
 {
     public async Task PlanAsync(CancellationToken cancellationToken)
     {
-        var config = plan.Host.Config;
-        plan.Add("etcd", "record the new etcd", () => new SiteFiles(config.Name, plan.Account).Write(StoreLocation.Of(config)));
+        var (config, store) = (plan.Host.Config, StoreLocation.Of(plan.Host.Config));
+        var present = new ConfigDocument(DurableFile.ReadOrEmpty(HostTexts.ConfigFile), HostTexts.ConfigFile);
+        plan.Add("etcd", "record the new etcd", () => new SiteFiles(config.Name, plan.Account).Write(store));
+
+        // An operator may copy this file as a credential.
+        plan.Write("configuration", [new(present.File, present.WithNewer(store).Text)]);
         foreach (var unit in plan.Host.Daemons)
         {
             if ((await plan.Systemd.ShowAsync(unit, cancellationToken)).IsActive)

@@ -17,6 +17,6 @@ internal sealed record HostRequest(string Folder, IReadOnlyList<string> Packages
         Reason.InvalidArgument,
         "this command requires the cluster's CA keys; connect with the cluster.toml in the directory that New-PgCluster created")
     {
-        Remedy = "if that directory is lost, run Update-PgCluster -NewCredentials -Path DIRECTORY -FromHost HOST",
+        Remedy = "if that directory is lost, run Update-PgCluster -NewCredentials -Path DIRECTORY -FromHost HOST, and connect with it",
     };
 }

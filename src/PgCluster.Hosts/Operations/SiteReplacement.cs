@@ -1,3 +1,4 @@
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Features.Sites;
 
 namespace PgCluster.Hosts;
@@ -35,8 +36,8 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         var isBuilt = Folder.Config.StoreSite == Site;
-        _ = (Folder.IsManaged ? CheckDirectory() : Pass([.. FolderChecks.Layout(Folder), CheckRole()]))
-            && Pass(CheckWaiver(), CheckTarget()) && await SurveyAsync(cancellationToken)
+        _ = (Folder.IsManaged ? CheckDirectory() : Pass(FolderChecks.Layout(Folder)))
+            && Pass(CheckWaiver(), CheckRole(), CheckTarget()) && await SurveyAsync(cancellationToken)
             && (isBuilt || ((Folder.IsManaged || await MatchesHostAsync(cancellationToken)) && await ChooseAsync(cancellationToken)));
         return CreatePlan(OperationKinds.ReplaceSite, null, () =>
         {
@@ -61,9 +62,10 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
         _hasMoved = true;
     }
 
-    private PreflightCheck? CheckRole() =>
-        StoreAccess.Users(Folder.Config, Folder.Readers).Contains(new(Folder.Holder!, CredentialRole.Operator)) ? null
-        : FolderChecks.Failed($"{Folder.Holder} is not an operator", $"connect with a copy of {HostTexts.Folder} of a node");
+    /// <summary>The last step would be refused, when etcd is already replaced.</summary>
+    private PreflightCheck? CheckRole() => Folder.Holder is { } name && CertificateRoles.MayLoseData(Folder.Config, [name]) ? null : new(
+        "MayLoseData", CheckStatus.Failed, $"the certificate of '{Folder.Holder}' is not allowed to accept the loss of commits",
+        $"use one that is listed in tls.data_loss_operators, or a copy of a node's {HostTexts.Folder}", Reason.NotPermitted);
 
     private PreflightCheck? CheckWaiver() => failover.AllowDataLoss ? null : new(
         "EveryCommitVouchedFor", CheckStatus.Failed, $"etcd is lost with the site {LostSite}, so no node is known to have every commit",

@@ -34,6 +34,8 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     public IReadOnlyList<string> WithoutEtcdData =>
         [.. Hosts.Where(host => !host.Survey.UsedPaths.Contains(EtcdLog(folder.Config.Name))).Select(h => h.Name)];
 
+    private IEnumerable<string> Unreachable => Hosts.Where(host => host.Survey.Unreachable is not null).Select(host => host.Name);
+
     public ManagedHost this[string name] => Hosts.First(host => host.Name == name);
 
     public HostRoles RolesOf(string name) => new(folder.Config, name);
@@ -129,7 +131,7 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
         { Reason: Reason.HostUnreachable } down => down with
         {
             Remedy = $"{down.Remedy}; if the host is lost, replace it with Add-PgClusterNode -Install -Replace {host.Name}, "
-                + $"or skip it with -ExcludeNode {host.Name}",
+                + $"or skip it with -ExcludeNode {string.Join(", ", Excluded.Union(Unreachable).Union([host.Name]))}",
         },
         var other => other ?? CheckIdentity(host),
     };

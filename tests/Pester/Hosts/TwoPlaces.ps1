@@ -20,6 +20,7 @@ bed boot pg04
 Wait-Healthy
 
 $null = Export-PgClusterCredential monitor -Path monitor
+$null = Export-PgClusterCredential ann -Role Operator -Path ann
 $seen.Moves = Measure-Client $routes {
     $seen.Members = foreach ($site in 'b', 'b', 'main') {
         Write-Phase "a planned move to $site"
@@ -39,7 +40,7 @@ Set-Link -Cut
 $null = Invoke-AsPostgres 'INSERT INTO orders VALUES (2), (3)'
 $last = (Get-PgCluster).Primary
 bed cut @main
-$seen.Reader.Refusal = "$(Get-ErrorOf { Invoke-PgFailover -Site b -Force -AllowDataLoss -ConfigFile monitor/cluster.toml })"
+$seen.NotPermitted = "$(Get-ErrorOf { Invoke-PgFailover -Site b -Force -AllowDataLoss -ConfigFile ann/cluster.toml })"
 scp -qrp pg04:/etc/pgcluster rescue
 Use-Folder rescue
 $seen.Lost = @{ Remedy = @(Get-Cause)[0].Remedy; Refusal = "$(Get-ErrorOf { Invoke-PgFailover -Site b -Force })" }
@@ -64,7 +65,7 @@ Wait-Write $routes.main
 $seen.LostWrites = @(Get-PgLostWrite -Node $last | Where-Object Table -Match orders | ForEach-Object { $_.NewValues['id'] })
 $seen.Outdated += 'Update-PgCluster', 'Repair-PgCluster' | ForEach-Object { "$(Get-ErrorOf { & $_ -ConfigFile shop/cluster.toml })" }
 Copy-Item rescue/cluster.toml shop
-Copy-Item rescue/cluster.toml monitor
+scp -q pg05:/etc/pgcluster/cluster.toml monitor
 Use-Folder shop
 $null = Update-PgCluster
 $seen.Reader.Site = (Get-PgCluster -ConfigFile monitor/cluster.toml).ActiveSite
@@ -91,7 +92,7 @@ $seen.Rewound = @(Get-PgClusterHistory | Where-Object Kind -EQ rejoin | Select-O
 
 Write-Phase 'a new cluster directory from a host whose file names the replaced etcd'
 Remove-Item shop -Recurse -Force
-$null = Update-PgCluster -NewCredentials -Path shop -FromHost pg01
+$null = Update-PgCluster -NewCredentials -Path shop -FromHost pg04
 Copy-Item shop/tls/ca.pem application
 Use-Folder shop
 $seen.Rebuilt = Get-EtcdMember
@@ -114,3 +115,9 @@ $null = Invoke-AsPostgres 'INSERT INTO orders VALUES (4)'
 $null = Restore-PgCluster -To $beforeLoss
 Wait-Healthy
 $seen.Restored = Invoke-AsPostgres 'SELECT id FROM orders'
+$null = Complete-PgClusterRestore
+
+Write-Phase 'a planned move without the cluster directory'
+scp -qrp pg04:/etc/pgcluster node
+$null = Invoke-PgFailover -Site b -ConfigFile node/cluster.toml -WarningVariable warnings
+$seen.LeftBehind = "$warnings"

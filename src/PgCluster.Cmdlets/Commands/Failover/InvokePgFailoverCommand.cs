@@ -80,7 +80,7 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
         };
         var isConfirmed = await prompt.AskAsync();
         await (isConfirmed ? prompt.CarryOutAsync(cancellationToken) : Task.CompletedTask);
-        if (store is { CanFollow: true } && !plan.Forced)
+        if (store is not null && !plan.Forced)
         {
             await new SiteStoreMove(pipeline, _sessions, store, request).FollowAsync(cluster, isConfirmed, cancellationToken);
         }

@@ -22,8 +22,15 @@ internal sealed class SiteStoreMove(CmdletPipeline pipeline, RunspaceSessions se
     /// <param name="isConfirmed">True if the operator has just confirmed the failover, whose report is the result.</param>
     public async Task FollowAsync(ClusterConnection cluster, bool isConfirmed, CancellationToken cancellationToken)
     {
-        if ((isConfirmed && !store.MustFollow) || (await cluster.GetClusterAsync(cancellationToken)).ActiveSite != store.Site)
+        if (((isConfirmed || !store.CanFollow) && !store.MustFollow)
+            || (await cluster.GetClusterAsync(cancellationToken)).ActiveSite != store.Site)
         {
+            return;
+        }
+
+        if (!store.CanFollow)
+        {
+            pipeline.Warning("the primary depends on the link until etcd has moved too; run Repair-PgCluster with the cluster directory");
             return;
         }
 

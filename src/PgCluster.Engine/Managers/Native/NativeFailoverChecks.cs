@@ -144,6 +144,7 @@ internal static class NativeFailoverChecks
             (proof?.Risk ?? "no standby can be promoted") + string.Concat(newer),
             paused is not null
                 ? $"{paused.Name} has every commit: run SELECT pg_wal_replay_resume() there, and fail over to it"
+                : request.AllowDataLoss ? "to avoid that loss, start the missing nodes, or choose the standby with the most WAL"
                 : "start the missing nodes, choose the standby with the most WAL, or pass -AllowDataLoss to accept the loss of "
                     + "acknowledged commits",
             Reason.DataLossNotAllowed);

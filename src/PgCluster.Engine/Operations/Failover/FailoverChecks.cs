@@ -109,7 +109,8 @@ internal static class FailoverChecks
             return new("PoolerAnswers", CanSkip(view, observed, request) ? CheckStatus.Warning : CheckStatus.Failed,
                 $"pooler {pooler.Name}{(suspension.Length > 0 ? $" on {pooler.Node}{suspension}" : "")} does not respond: "
                     + $"{pooler.Evidence}",
-                $"start PgBouncer and its controller at {pooler.Keeper}, or use -Force to continue without this pooler",
+                CanSkip(view, observed, request) ? "the failover continues without this pooler"
+                : $"start PgBouncer and its controller at {pooler.Keeper}, or use -Force to continue without this pooler",
                 Reason.PoolerUnreachable);
         }
 
