@@ -105,6 +105,7 @@ Describe 'The opening example of a page' {
             'first-cluster' = 'Hosts/NewCluster.ps1'; 'backups' = 'Hosts/NewCluster.ps1'; 'restore' = 'Hosts/NewCluster.ps1'
             'maintenance' = 'Hosts/HostEvents.ps1'; 'configure' = 'Hosts/ManualSetup.ps1'; 'major-upgrade' = 'MajorUpgrade.Tests.ps1'
             'playground' = 'Examples.Tests.ps1'; 'patroni' = 'Patroni.Tests.ps1'; 'pacemaker' = 'Pacemaker.Tests.ps1'
+            'second-site' = 'Sites.Tests.ps1'
         }
         $others = Get-ChildItem "$Repository/docs/tutorial", "$Repository/docs/how-to" |
             Where-Object { "docs/how-to/$($_.Name)" -notin $here -and (Get-Content $_ -First 1) -like '# *' } |

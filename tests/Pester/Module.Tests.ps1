@@ -8,7 +8,7 @@ BeforeDiscovery {
     $pinned = @{
         'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Position', 'Reason', 'Rule', 'WhatIf'
         'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'ExcludeNode', 'FailureDomain', 'HostName', 'Http', 'Install', 'LogFile', 'Name', 'NoFailover',
-            'NoWait', 'Package', 'PoolerOnly', 'Port', 'Reason', 'Replace', 'TimeoutSec', 'Weight', 'WhatIf', 'Witness'
+            'NoWait', 'Package', 'PoolerOnly', 'Port', 'Reason', 'Replace', 'Site', 'TimeoutSec', 'Weight', 'WhatIf', 'Witness'
         'Backup-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'TakeOver', 'Type', 'WhatIf'
         'Compare-PgClusterSetting' = 'ConfigFile', 'Connection', 'Path'
         'Compare-PgDatabase'    = 'ExcludeTable', 'Limit', 'NoOwner', 'Schema', 'SourceUri', 'TargetUri', 'Verify'
@@ -26,7 +26,7 @@ BeforeDiscovery {
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name', 'Role'
         'Get-PgClusterSession'  = , 'Name'
         'Get-PgClusterSetting'  = 'ConfigFile', 'Connection', 'Setting', 'Node'
-        'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'Pooler', 'ReadOnly', 'User'
+        'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'Pooler', 'ReadOnly', 'Site', 'User'
         'Get-PgLostWrite'       = 'ConfigFile', 'Connection', 'Id', 'Node'
         'Get-PgNodeHealth'      = 'ConfigFile', 'Connection', 'Name'
         'Get-PgDaemon'          = 'ConfigFile', 'Connection', 'Name'
@@ -41,7 +41,7 @@ BeforeDiscovery {
         'Import-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'Merge', 'NoRestart', 'Path', 'Reason', 'WhatIf'
         'Initialize-PgCluster'  = 'Check', 'ConfigFile', 'Confirm', 'Connection', 'Encoding', 'FromPatroni', 'Locale', 'New', 'Primary', 'Reason', 'Replace', 'TimeoutSec', 'WhatIf'
         'Invoke-PgElection'     = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'
-        'Invoke-PgFailover'     = 'AllowDataLoss', 'At', 'BlockerPolicy', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Reason', 'Target', 'WhatIf'
+        'Invoke-PgFailover'     = 'AllowDataLoss', 'At', 'BlockerPolicy', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Reason', 'Site', 'Target', 'WhatIf'
         'Invoke-PgHandover'     = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Name', 'Reason', 'Timeout', 'WhatIf'
         'Invoke-PgMaintenance'  = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'ScriptBlock', 'Timeout', 'WaitForRestart', 'WhatIf', 'Writers'
         'Invoke-PgRoleAdjustment' = 'ConfigFile', 'Confirm', 'Connection', 'MaxSteps', 'Reason', 'WhatIf'
@@ -49,7 +49,7 @@ BeforeDiscovery {
         'New-PgCluster'         = 'Adopt', 'AllowFrom', 'BackupOption', 'BackupRepository', 'Confirm', 'Database', 'FromBackup', 'Name', 'Node', 'Package', 'PassphraseFile', 'Path', 'PostgresVersion', 'Reason', 'VirtualAddress', 'WhatIf', 'Witness'
         'New-PgClusterConfig'   = 'AgentPort', 'Confirm', 'EtcdEndpoint', 'Force', 'HttpPort', 'Name', 'Node', 'Option', 'Path', 'Pooler', 'WhatIf'
         'New-PgClusterCertificate' = 'ConfigFile', 'Confirm', 'Days', 'Force', 'Name', 'Path', 'Reader', 'WhatIf'
-        'New-PgPlayground'      = 'Asynchronous', 'Backup', 'Confirm', 'EtcdMembers', 'Manager', 'Name', 'Nodes', 'Setting', 'TimeoutSec', 'Tls', 'WhatIf'
+        'New-PgPlayground'      = 'Asynchronous', 'Backup', 'Confirm', 'EtcdMembers', 'Manager', 'Name', 'Nodes', 'Setting', 'Site', 'TimeoutSec', 'Tls', 'WhatIf'
         'New-PgSwitchover'      = 'Accept', 'Confirm', 'CopyRoles', 'CopySchema', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoOwner', 'NoWayBack', 'Schema', 'SourceUri',
             'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify', 'WhatIf'
         'Remove-PgBackup'       = 'ConfigFile', 'Confirm', 'Connection', 'Label', 'WhatIf'
@@ -73,7 +73,7 @@ BeforeDiscovery {
         'Select-PgCluster'      = , 'Connection'
         'Set-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
         'Set-PgClusterNode'     = 'CloneFrom', 'ConfigFile', 'Confirm', 'Connection', 'FailureDomain', 'Name', 'NoFailover', 'NoLoadBalance', 'NoSync', 'Reason',
-            'ReplicateFrom', 'SyncPriority', 'Tag', 'Weight', 'WhatIf'
+            'ReplicateFrom', 'Site', 'SyncPriority', 'Tag', 'Weight', 'WhatIf'
         'Set-PgClusterSetting'  = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf', 'Name', 'Value', 'InputObject'
         'Show-PgCluster'        = 'ConfigFile', 'Connection', 'Interval', 'Once'
         'Start-PgSwitchover'    = 'ConfigFile', 'Confirm', 'Connection', 'Limit', 'Reason', 'Rollback', 'SourceUri', 'TargetUri', 'Wait', 'WhatIf'
@@ -88,7 +88,7 @@ BeforeDiscovery {
         'Test-PgDaemonUpgrade'  = 'ConfigFile', 'Connection', 'Name'
         'Test-PgDurability'     = 'ConfigFile', 'Connection', 'Survive'
         'Test-PgNotification'   = 'ConfigFile', 'Connection', 'Detailed', 'Name', 'Node'
-        'Test-PgFailover'       = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Connection', 'Detailed', 'Force', 'Target'
+        'Test-PgFailover'       = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Connection', 'Detailed', 'Force', 'Site', 'Target'
         'Test-PgSwitchover'     = 'Accept', 'CopyRoles', 'CopySchema', 'Detailed', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoOwner', 'NoWayBack', 'Rollback', 'Schema',
             'SourceUri', 'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify'
         'Unregister-PgCluster'  = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'

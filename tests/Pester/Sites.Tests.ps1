@@ -5,8 +5,7 @@ Describe 'A playground with a second site' -Tag Cluster {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')
         Import-Module (Get-PackedModule)
-        $name = "sites$PID"
-        $null = New-PgPlayground $name -Nodes 4 -Site b | Connect-PgCluster
+        $name, $ConfirmPreference = "sites$PID", 'None'
     }
 
     AfterAll {
@@ -14,10 +13,16 @@ Describe 'A playground with a second site' -Tag Cluster {
         Remove-PgPlayground $name -Confirm:$false
     }
 
-    It 'moves to the site <_>' -ForEach 'b', 'main' {
+    It 'moves to that site as in the manual' {
+        $example = (Get-OpeningExample docs/how-to/second-site.md) -replace '\bsites\b', $name
+        (& ([scriptblock]::Create($example)))[-1].Outcome | Should -Be Succeeded
+        (Get-PgCluster).ActiveSite | Should -Be b
+    }
+
+    It 'moves back' {
         $null = Wait-PgClusterNode
-        (Invoke-PgFailover -Site $_ -Confirm:$false).Outcome | Should -Be Succeeded
-        (Get-PgCluster).ActiveSite | Should -Be $_
+        (Invoke-PgFailover -Site main).Outcome | Should -Be Succeeded
+        (Get-PgCluster).ActiveSite | Should -Be main
     }
 }
 
