@@ -153,6 +153,13 @@ public sealed class PauseLeasesTests : IAsyncDisposable
 
         reached.SetResult();
         await pausing;
+
+        // The transfer polls if it gets the console just before the pause is recorded as complete.
+        await Eventually.TrueAsync(() =>
+        {
+            _time.Advance(TimeSpan.FromMilliseconds(1));
+            return giving.IsCompleted;
+        });
         Assert.Equal("a", (await giving).Lease?.Id);
     }
 
