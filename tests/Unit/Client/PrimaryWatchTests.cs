@@ -81,7 +81,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
         Away();
         _events.Writer.TryWrite(new StoreEvent.Gap(20));
         var next = NextAsync();
-        await RunUntilAsync(() => !_warnings.IsEmpty);
+        await _time.AdvanceUntilAsync(() => !_warnings.IsEmpty, TimeSpan.FromMilliseconds(100));
         Members(0);
         Published("h:5002", 30);
         Assert.Equal((PrimaryChangeKind.Gap, "pg02", 30L), Told(await next));
@@ -110,22 +110,9 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
     private async Task<PrimaryChange> NextAsync()
     {
         var next = _changes.MoveNextAsync().AsTask();
-        await RunUntilAsync(() => next.IsCompleted);
+        await _time.AdvanceUntilAsync(() => next.IsCompleted, TimeSpan.FromMilliseconds(100));
         Assert.True(await next);
         return _changes.Current;
-    }
-
-    /// <summary>Advances the clock until the condition is true.</summary>
-    private async Task RunUntilAsync(Func<bool> isSo)
-    {
-        using var budget = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
-        budget.CancelAfter(TimeSpan.FromSeconds(20));
-        while (!isSo())
-        {
-            budget.Token.ThrowIfCancellationRequested();
-            _time.Advance(TimeSpan.FromMilliseconds(100));
-            await Task.Yield();
-        }
     }
 
     private void Away() =>

@@ -155,11 +155,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         await pausing;
 
         // The transfer polls if it gets the console just before the pause is recorded as complete.
-        await Eventually.TrueAsync(() =>
-        {
-            _time.Advance(TimeSpan.FromMilliseconds(1));
-            return giving.IsCompleted;
-        });
+        await _time.AdvanceUntilAsync(() => giving.IsCompleted, TimeSpan.FromMilliseconds(1));
         Assert.Equal("a", (await giving).Lease?.Id);
     }
 

@@ -13,4 +13,19 @@ internal static class Eventually
             await Task.Delay(1, TestContext.Current.CancellationToken);
         }
     }
+
+    public static Task AdvanceUntilAsync(
+        this FakeTimeProvider time, Func<bool> condition, TimeSpan step, [CallerArgumentExpression(nameof(condition))] string what = "") =>
+        TrueAsync(
+            () =>
+            {
+                if (condition())
+                {
+                    return true;
+                }
+
+                time.Advance(step);
+                return false;
+            },
+            what);
 }
