@@ -1,6 +1,6 @@
 @{
     RootModule             = 'PgCluster.psm1'
-    ModuleVersion          = '0.4.0'
+    ModuleVersion          = '0.5.0'
     GUID                   = '5b0e8e0c-3f0d-4a43-9d2c-8a6f6d1c7e52'
     Author                 = 'PgCluster contributors'
     CompanyName            = 'PgCluster contributors'
