@@ -257,6 +257,57 @@ Describe 'Stopping asynchronous work' {
     }
 }
 
+Describe 'A change whose consumer stops the pipeline' {
+    BeforeEach {
+        [PgCluster.Tests.Probe]::Reset()
+        $WarningPreference = 'SilentlyContinue'
+    }
+
+    It 'is completed, and the next change is named instead of begun: <_>' -ForEach @(
+        { Set-AsyncItem a, b -WarningVariable warnings | Select-Object -First 1 }
+        { Set-AsyncItem a, b -WarningVariable warnings -Verbose 4>&1 | Select-Object -First 2 }
+        { foreach ($once in 1) { Set-AsyncItem a, b -WarningVariable warnings | ForEach-Object { break } } }
+        { { Set-AsyncItem a, b -WarningVariable script:warnings | ForEach-Object { throw 'enough' } } | Should -Throw enough }
+    ) {
+        $null = . $_
+        [PgCluster.Tests.Probe]::Outcome | Should -Be a
+        "$warnings" | Should -Match 'Skipped.*Change b'
+    }
+
+    It 'is named if it has not begun' {
+        $null = Set-AsyncItem a -WarningVariable warnings -Verbose 4>&1 | Select-Object -First 1
+        [PgCluster.Tests.Probe]::Outcome | Should -BeNullOrEmpty
+        "$warnings" | Should -Match 'Skipped.*Change a'
+    }
+
+    It 'warns that further input is skipped' {
+        'a', 'b' | Set-AsyncItem -WarningVariable warnings | Select-Object -First 1 | Should -Be a
+        [PgCluster.Tests.Probe]::Outcome | Should -Be a
+        "$warnings" | Should -Match 'remaining input'
+    }
+
+    It 'reports a later failure with -ErrorAction <_>' -ForEach 'Continue', 'Stop' {
+        $shell = New-Pipeline "Set-AsyncItem broken -ErrorAction $_ | Select-Object -First 1"
+        $null = $shell.Invoke()
+        "$($shell.Streams.Error) $($shell.Streams.Warning)" | Should -Match 'the second step failed'
+        $shell.Dispose()
+    }
+
+    It 'is still cancelled by Ctrl+C' {
+        $shell = New-Pipeline 'Set-AsyncItem endless | Select-Object -First 1'
+        [void]$shell.BeginInvoke()
+        [PgCluster.Tests.Probe]::Entered.Task.Wait(30000) | Should -BeTrue
+        $shell.BeginStop($null, $null).AsyncWaitHandle.WaitOne(30000) | Should -BeTrue
+        [PgCluster.Tests.Probe]::Outcome | Should -BeNullOrEmpty
+        $shell.Dispose()
+    }
+
+    It 'is still cancelled by -WarningAction Stop' {
+        { Set-AsyncItem a -WarningAction Stop 3>$null } | Should -Throw '*careful*'
+        [PgCluster.Tests.Probe]::Outcome | Should -BeNullOrEmpty
+    }
+}
+
 Describe 'What comes too late' {
     BeforeEach { [PgCluster.Tests.Probe]::Reset() }
 

@@ -37,6 +37,38 @@ public static class Probe
     }
 }
 
+/// <summary>Changes each item in two steps, with output between them.</summary>
+[Cmdlet(VerbsCommon.Set, "AsyncItem", SupportsShouldProcess = true)]
+public sealed class SetAsyncItemCommand : AsyncPgCmdlet
+{
+    [Parameter(Position = 0, ValueFromPipeline = true)]
+    public string[] Item { get; set; }
+
+    protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        foreach (var item in Item)
+        {
+            if (!(await pipeline.ShouldProcessAsync($"Change {item}", "Really?", "Test")).Yes)
+            {
+                continue;
+            }
+
+            pipeline.Verbose("began");
+            pipeline.Warning("careful");
+            await pipeline.WriteAsync(item);
+            await pipeline.AskAsync(_ => 0);
+            Probe.Entered.TrySetResult();
+            await Task.Delay(item == "endless" ? Timeout.Infinite : 100, cancellationToken);
+            if (item == "broken")
+            {
+                throw new PgClusterException(Reason.LockLost, "the second step failed");
+            }
+
+            Probe.Outcome += item;
+        }
+    }
+}
+
 [Cmdlet(VerbsDiagnostic.Test, "AsyncBase", SupportsShouldProcess = true)]
 public sealed class TestAsyncBaseCommand : AsyncPgCmdlet
 {

@@ -31,6 +31,9 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     /// <summary>Receives the current action or wait.</summary>
     public required Action<string> Progress { get; init; }
 
+    /// <summary>Receives the remaining nodes before each of them. The round stops if it returns false.</summary>
+    public Func<IEnumerable<string>, Task<bool>>? MayContinue { get; init; }
+
     /// <summary>What the round would do, as a sentence and as steps. Changes nothing.</summary>
     /// <exception cref="PgClusterException">One of the nodes cannot be taken out of service.</exception>
     public async Task<(string Change, IReadOnlyList<PlanStep> Steps)> PlanAsync(CancellationToken cancellationToken)
@@ -84,6 +87,11 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         // The order is recomputed each time, because roles change as nodes leave and return.
         while (_left.Count > 0 && await LeftAsync(cancellationToken) is [var node, ..])
         {
+            if (MayContinue is not null && !await MayContinue(_left.Order(StringComparer.Ordinal)))
+            {
+                return;
+            }
+
             _left.Remove(node.Name);
             var meter = Writers > 0
                 ? await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = Writers }, cancellationToken)

@@ -1,4 +1,5 @@
 using System.Management.Automation;
+using System.Reflection;
 
 namespace PgCluster.Cmdlets;
 
@@ -20,6 +21,13 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     /// <summary>Null unless the cmdlet has the verb Test.</summary>
     internal TestVerdict? Verdict => field ??= this is ITestCmdlet options ? new(this, options) : null;
 
+    /// <summary>True if this call may change something. Read it on the pipeline thread.</summary>
+    internal bool IsChange =>
+        !IsQuery && GetType().GetCustomAttribute<CmdletAttribute>() is { SupportsShouldProcess: true } && !Question.IsWhatIf(this);
+
+    /// <summary>The text of the unquoted numbers in the lists and hashtables of the command.</summary>
+    private protected WrittenNumbers Written => field ??= new(MyInvocation);
+
     private protected virtual bool SkipsRecord => false;
 
     /// <summary>True if the cmdlet neither changes a cluster nor waits for it. Only a query may select nothing.</summary>
@@ -39,15 +47,15 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     }
 
     /// <summary>Once, before the first record.</summary>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped, or the output of a query has no consumer.</param>
     protected virtual Task BeginAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>For each record.</summary>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped, or the output of a query has no consumer.</param>
     protected virtual Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Once, after the last record.</summary>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped, or the output of a query has no consumer.</param>
     protected virtual Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Closes what the cmdlet opened, however it ended. Must not write and must not throw.</summary>
@@ -58,6 +66,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         () =>
         {
             RefuseNullArguments();
+            RefuseConvertedNames();
             Verdict?.Begin();
             PrepareBegin();
         },
@@ -68,7 +77,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     {
         if (!SkipsRecord)
         {
-            Run(PrepareProcess, ProcessAsync);
+            Run(PrepareProcess, ProcessAsync, expectsInput: MyInvocation.ExpectingInput);
         }
     }
 
@@ -144,7 +153,20 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         }
     }
 
-    private void Run(Action? prepare, Func<CmdletPipeline, CancellationToken, Task> work)
+    /// <summary>PowerShell keeps the text of a single argument such as 007, but not that of an item in a list.</summary>
+    private void RefuseConvertedNames()
+    {
+        foreach (var (name, value) in MyInvocation.BoundParameters)
+        {
+            if (value is string[] items)
+            {
+                Written.RefuseConvertedItems($"-{name}", items);
+            }
+        }
+    }
+
+    /// <param name="expectsInput">True if further pipeline input may follow.</param>
+    private void Run(Action? prepare, Func<CmdletPipeline, CancellationToken, Task> work, bool expectsInput = false)
     {
         if (_hasEnded)
         {
@@ -198,6 +220,21 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
 #pragma warning restore CA1031
         {
             failure = ErrorTable.ToRecord(e);
+        }
+
+        if (pipeline.HasLostConsumer && !Stopping)
+        {
+            if (failure is not null)
+            {
+                pipeline.WriteLateError(failure);
+            }
+
+            if (expectsInput)
+            {
+                pipeline.WriteLateWarning(
+                    $"A later command stopped the pipeline, so {MyInvocation.MyCommand.Name} skips any remaining input. "
+                    + "To process all input, assign the output to a variable first.");
+            }
         }
 
         // Rethrows PowerShell's own exception instance, by which the engine identifies the pipeline to stop.

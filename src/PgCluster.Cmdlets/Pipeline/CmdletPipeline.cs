@@ -8,10 +8,16 @@ namespace PgCluster.Cmdlets;
 /// Gives a cmdlet's work access to PowerShell from any thread. Only the pipeline thread touches the cmdlet, and it processes this queue in
 /// order until the work finishes.
 /// </summary>
+/// <remarks>
+/// A later command can stop the pipeline, as Select-Object -First does. That cancels a query. A change that has begun continues without
+/// its output, and no further change begins. Ctrl+C cancels both.
+/// </remarks>
 public sealed class CmdletPipeline : IDisposable
 {
     /// <summary>The number of records that can be queued for a slow consumer. Further writes wait.</summary>
     public const int Capacity = 64;
+
+    private const int StopCheckMilliseconds = 100;
 
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(200);
 
@@ -28,6 +34,9 @@ public sealed class CmdletPipeline : IDisposable
     private readonly Dictionary<int, ProgressRecord> _progress = [];
     private readonly Dictionary<int, ProgressRecord> _shown = [];
     private readonly TimeProvider _time = TimeProvider.System;
+    private readonly bool _isChange;
+    private readonly bool _stopsOnWarning;
+    private volatile ExceptionDispatchInfo? _consumerStop;
     private long _lastProgress;
     private bool _anyProgress;
     private volatile bool _completed;
@@ -37,6 +46,8 @@ public sealed class CmdletPipeline : IDisposable
         _cmdlet = cmdlet;
         _cancel = cancel;
         _token = cancel.Token;
+        _isChange = cmdlet.IsChange;
+        _stopsOnWarning = _isChange && Question.StopsOnWarning(cmdlet);
     }
 
     /// <summary>The pipeline of the calling cmdlet; null outside a cmdlet.</summary>
@@ -53,8 +64,12 @@ public sealed class CmdletPipeline : IDisposable
         set => _origin.Value = value;
     }
 
+    /// <summary>True if a later command has stopped the pipeline of a change.</summary>
+    internal bool HasLostConsumer => _consumerStop is not null;
+
     /// <summary>
-    /// Writes an object, and waits while <see cref="Capacity"/> objects are queued. Discards it if the cmdlet has finished.
+    /// Writes an object, and waits while <see cref="Capacity"/> objects are queued. Discards it if the cmdlet has finished or has lost
+    /// its consumer.
     /// </summary>
     /// <exception cref="OperationCanceledException">The cmdlet was stopped.</exception>
     public Task WriteAsync(object value) => WriteFromAsync(Origin, value);
@@ -62,6 +77,11 @@ public sealed class CmdletPipeline : IDisposable
     /// <summary>Writes an object that belongs to the given cluster.</summary>
     internal Task WriteFromAsync(ClusterOrigin? origin, object value) => WriteBoundedAsync(cmdlet =>
     {
+        if (HasLostConsumer)
+        {
+            return;
+        }
+
         ObjectOrigins.Mark(value, origin);
         if (ObjectOrigins.Unwrap(value) is OperationReport)
         {
@@ -69,7 +89,7 @@ public sealed class CmdletPipeline : IDisposable
             CompleteProgress(cmdlet);
         }
 
-        cmdlet.WriteObject(value, enumerateCollection: false);
+        Offer(() => cmdlet.WriteObject(value, enumerateCollection: false));
     });
 
     /// <summary>Writes a non-terminating error; waits as <see cref="WriteAsync"/> does.</summary>
@@ -77,17 +97,34 @@ public sealed class CmdletPipeline : IDisposable
     public Task WriteErrorAsync(ErrorRecord error) => WriteBoundedAsync(cmdlet =>
     {
         cmdlet.Verdict?.NoteError(error);
-        cmdlet.WriteError(error.For(cmdlet));
+        if (HasLostConsumer)
+        {
+            WriteLateError(error);
+        }
+        else
+        {
+            cmdlet.WriteError(error.For(cmdlet));
+        }
     });
 
     /// <summary>Writes to the verbose stream.</summary>
-    public void Verbose(string text) => Post(cmdlet => cmdlet.WriteVerbose(VisibleText.Of(text)));
+    public void Verbose(string text) => Post(cmdlet => Offer(() => cmdlet.WriteVerbose(VisibleText.Of(text))));
 
     /// <summary>Writes to the debug stream.</summary>
-    public void Debug(string text) => Post(cmdlet => cmdlet.WriteDebug(VisibleText.Of(text)));
+    public void Debug(string text) => Post(cmdlet => Offer(() => cmdlet.WriteDebug(VisibleText.Of(text))));
 
     /// <summary>Writes to the warning stream.</summary>
-    public void Warning(string text) => Post(cmdlet => cmdlet.WriteWarning(VisibleText.Of(text)));
+    public void Warning(string text) => Post(cmdlet =>
+    {
+        if (_stopsOnWarning && !HasLostConsumer)
+        {
+            cmdlet.WriteWarning(VisibleText.Of(text));
+        }
+        else if (!Offer(() => cmdlet.WriteWarning(VisibleText.Of(text))))
+        {
+            cmdlet.Host?.UI?.WriteWarningLine(VisibleText.Of(text));
+        }
+    });
 
     /// <summary>Writes a warning. While the cmdlet is stopping, its streams are closed, so the warning goes to the host.</summary>
     public void Announce(string text) => Enqueue(new Item(
@@ -177,12 +214,29 @@ public sealed class CmdletPipeline : IDisposable
         (description, warning) = (VisibleText.Of(description), VisibleText.Of(warning));
         var answer = await AskAsync<(bool Yes, bool WhatIf)?>(cmdlet =>
         {
+            if (!MayBegin(description))
+            {
+                return (false, false);
+            }
+
             if (Question.CannotPrompt(cmdlet, isSevere))
             {
                 return null;
             }
 
-            var yes = cmdlet.ShouldProcess(description, warning, caption, out var reason);
+            bool yes;
+            ShouldProcessReason reason;
+            try
+            {
+                yes = cmdlet.ShouldProcess(description, warning, caption, out reason);
+            }
+            catch (Exception e) when (e is PipelineStoppedException or FlowControlException && _isChange && !cmdlet.Stopping)
+            {
+                // ShouldProcess writes to the verbose stream, which a later command may read.
+                _consumerStop ??= ExceptionDispatchInfo.Capture(e);
+                return (MayBegin(description), false);
+            }
+
             var asksNow = isSevere && !cmdlet.MyInvocation.BoundParameters.ContainsKey("Confirm")
                 && Question.PreferenceOf(cmdlet) == ConfirmImpact.High;
             return (yes && (!asksNow || cmdlet.ShouldContinue(warning, caption)), (reason & ShouldProcessReason.WhatIf) != 0);
@@ -206,6 +260,28 @@ public sealed class CmdletPipeline : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _queue.Dispose();
 
+    /// <summary>For the next part of a confirmed change. Returns false, with a warning, if the consumer is lost.</summary>
+    internal Task<bool> MayBeginAsync(string change) => AskAsync(_ => MayBegin(change));
+
+    /// <summary>Writes an error after the consumer is lost. Call it on the pipeline thread.</summary>
+    internal void WriteLateError(ErrorRecord error)
+    {
+        // PowerShell keeps only the first reason to stop a pipeline, so -ErrorAction Stop would discard this error.
+        if (!Offer(() => _cmdlet.WriteError(error.For(_cmdlet))))
+        {
+            WriteLateWarning($"{_cmdlet.MyInvocation.MyCommand.Name} failed after a later command stopped the pipeline: {error}");
+        }
+    }
+
+    /// <summary>Writes a warning after the consumer is lost. Call it on the pipeline thread.</summary>
+    internal void WriteLateWarning(string text)
+    {
+        if (!Offer(() => _cmdlet.WriteWarning(VisibleText.Of(text))))
+        {
+            _cmdlet.Host?.UI?.WriteWarningLine(VisibleText.Of(text));
+        }
+    }
+
     /// <summary>Marks the work as finished. Later writes are discarded, and later prompts are refused.</summary>
     internal void Complete()
     {
@@ -221,14 +297,14 @@ public sealed class CmdletPipeline : IDisposable
 
     /// <summary>
     /// Serves the queue on the pipeline thread until the work is over. When PowerShell throws at a write (-ErrorAction Stop, a consumer
-    /// that has enough, Ctrl+C) the work is cancelled and waited for, and the exception is returned.
+    /// that has enough, Ctrl+C), the exception is returned after the work has finished or has been cancelled.
     /// </summary>
     internal ExceptionDispatchInfo? Pump()
     {
         ExceptionDispatchInfo? thrown = null;
         while (true)
         {
-            if (_queue.TryTake(out var item, ProgressDue()))
+            if (_queue.TryTake(out var item, HasLostConsumer ? StopCheckMilliseconds : ProgressDue()))
             {
                 Serve(item, ref thrown);
             }
@@ -237,12 +313,43 @@ public sealed class CmdletPipeline : IDisposable
                 break;
             }
 
+            // PowerShell does not call StopProcessing in a pipeline that a consumer has already stopped.
+            if (HasLostConsumer && _cmdlet.Stopping)
+            {
+                _ = _cancel.CancelAsync();
+            }
+
             ShowProgress(ref thrown);
         }
 
         // Even after an error, because an uncompleted progress bar stays on the screen.
         Try(CompleteProgress, ref thrown);
-        return thrown;
+        return _consumerStop ?? thrown;
+    }
+
+    private bool MayBegin(string change)
+    {
+        if (HasLostConsumer)
+        {
+            WriteLateWarning($"Skipped, because a later command stopped the pipeline: {change}");
+        }
+
+        return !HasLostConsumer;
+    }
+
+    /// <summary>Writes to a stream that a later command may read. Returns false if that command has stopped a change.</summary>
+    private bool Offer(Action write)
+    {
+        try
+        {
+            write();
+            return true;
+        }
+        catch (Exception e) when (_isChange && !_cmdlet.Stopping)
+        {
+            _consumerStop ??= ExceptionDispatchInfo.Capture(e);
+            return false;
+        }
     }
 
     private void Serve(Item item, ref ExceptionDispatchInfo? thrown)

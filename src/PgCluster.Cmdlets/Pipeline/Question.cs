@@ -44,9 +44,20 @@ internal static class Question
         }
     }
 
+    /// <summary>True with -WhatIf or $WhatIfPreference.</summary>
+    public static bool IsWhatIf(PSCmdlet cmdlet) =>
+        Given(cmdlet, "WhatIf") ?? LanguagePrimitives.IsTrue(cmdlet.GetVariableValue("WhatIfPreference"));
+
+    /// <summary>True if -WarningAction or $WarningPreference is Stop.</summary>
+    public static bool StopsOnWarning(PSCmdlet cmdlet)
+    {
+        var action = cmdlet.MyInvocation.BoundParameters.GetValueOrDefault("WarningAction") ?? cmdlet.GetVariableValue("WarningPreference");
+        return LanguagePrimitives.TryConvertTo<ActionPreference>(action, out var preference) && preference == ActionPreference.Stop;
+    }
+
     private static bool IsAsked(PSCmdlet cmdlet, bool isSevere)
     {
-        if (Given(cmdlet, "WhatIf") ?? LanguagePrimitives.IsTrue(cmdlet.GetVariableValue("WhatIfPreference")))
+        if (IsWhatIf(cmdlet))
         {
             return false;
         }

@@ -73,7 +73,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     private protected CmdletInput Input { get; private set; } = null!;
 
     /// <summary>Does the work for one record.</summary>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped, or the output of a query has no consumer.</param>
     protected abstract Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken);
 
     /// <inheritdoc/>

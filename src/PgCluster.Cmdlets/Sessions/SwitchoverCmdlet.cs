@@ -39,7 +39,7 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
     private protected SwitchoverClient Switchover => _switchover ??= SwitchoverClient.Open(SourceUri, TargetUri, Limits());
 
     /// <summary>Does the work for one record.</summary>
-    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped or its output has no consumer.</param>
+    /// <param name="cancellationToken">Cancelled when the cmdlet is stopped, or the output of a query has no consumer.</param>
     protected abstract Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken);
 
     /// <inheritdoc/>

@@ -117,6 +117,7 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
                 Writers = Writers,
                 Warn = pipeline.Announce,
                 Progress = text => pipeline.Progress(new ProgressRecord(ActivityId, $"Maintenance of {session.Cluster}", text)),
+                MayContinue = left => pipeline.MayBeginAsync($"Maintain {string.Join(", ", left)} of cluster '{session.Cluster}'"),
             };
             var (change, steps) = await round.PlanAsync(cancellationToken);
             var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgMaintenance");
