@@ -29,6 +29,9 @@ internal sealed partial class ClusterConnection
         return (advice.ConnectionString, advice.Warnings);
     }
 
+    /// <inheritdoc cref="SqlScript.FindUnused"/>
+    public static IReadOnlyList<string> FindUnusedParameters(QueryRequest request) => SqlScript.FindUnused(request.Sql, request.Parameters);
+
     /// <inheritdoc cref="UserQuery"/>
     public async Task QueryAsync(string node, QueryRequest request, CancellationToken cancellationToken)
     {

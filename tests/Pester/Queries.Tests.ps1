@@ -71,6 +71,75 @@ Describe 'Invoke-PgQuery' -Tag Cluster {
         "$(Invoke-PgQuery 'DELETE FROM ledger' -Verbose 4>&1)" | Should -Match 'rows affected: 0'
     }
 
+    It 'completes <_> although a later command stops the pipeline' -ForEach @(
+        'INSERT INTO kept VALUES (1) RETURNING id; SELECT pg_sleep(0.3); INSERT INTO kept SELECT generate_series(2, 20000)'
+        'INSERT INTO kept SELECT generate_series(1, 19999) RETURNING id; SELECT pg_sleep(0.3); INSERT INTO kept VALUES (0)'
+        'WITH late AS (INSERT INTO kept SELECT generate_series(1, 20000)) SELECT g AS id FROM generate_series(1, 200000) g'
+    ) {
+        Invoke-PgQuery 'DROP TABLE IF EXISTS kept; CREATE TABLE kept (id int)'
+        (Invoke-PgQuery $_ | Select-Object -First 1).id | Should -Be 1
+        (Invoke-PgQuery 'SELECT count(*) AS n FROM kept').n | Should -Be 20000
+    }
+
+    It 'returns no row of a transaction that fails, or reports the failure after a later command stopped the pipeline' {
+        { Invoke-PgQuery 'INSERT INTO kept VALUES (-1) RETURNING id; SELECT pg_sleep(0.3); SELECT 1/0' | Select-Object -First 1 } | Should -Throw '*division*'
+        (Invoke-PgQuery 'BEGIN; SELECT 1 AS id; COMMIT; SELECT 1/0' -ErrorAction SilentlyContinue).id | Should -Be 1
+        $null = Invoke-PgQuery 'SELECT generate_series(1, 5000); SELECT pg_sleep(0.3); SELECT 1/0' -WarningVariable warnings | Select-Object -First 1
+        "$warnings" | Should -Match 'division'
+    }
+
+    It 'names the nodes that it skips after a later command stopped the pipeline' {
+        $null = Invoke-PgQuery 'SELECT 1' -Node * -WarningVariable warnings | Select-Object -First 1
+        "$warnings" | Should -Match "Skipped.*'pg02'.*Skipped.*'pg03'"
+    }
+
+    It 'is cancelled by Ctrl+C with <_>' -ForEach 'ForEach-Object { Start-Sleep -Milliseconds 1 }', 'Select-Object -First 1' {
+        $sql = "INSERT INTO kept VALUES (-2); SELECT generate_series(1, 1e12) AS endless"
+        $shell = [powershell]::Create().AddScript("Import-Module '$(Get-PackedModule)'; Invoke-PgQuery '$sql' -ConfigFile '$($playground.ConfigFile)' | $_")
+        function Get-Running { Invoke-PgQuery "SELECT pid FROM pg_stat_activity WHERE query LIKE '%AS end' || 'less' AND now() - query_start > '1 s'" }
+        try {
+            $null = $shell.BeginInvoke()
+            Wait-Until { Get-Running } 'the statement to run'
+            $shell.BeginStop($null, $null).AsyncWaitHandle.WaitOne(20000) | Should -BeTrue
+            Wait-Until { -not (Get-Running) } 'the statement to stop'
+            Invoke-PgQuery 'SELECT FROM kept WHERE id = -2' | Should -BeNullOrEmpty
+        }
+        finally {
+            Get-Running | ForEach-Object { $null = Invoke-PgQuery 'SELECT pg_terminate_backend($1)' $_.pid }
+            $shell.Dispose()
+        }
+    }
+
+    It 'refuses a list in <_>' -ForEach @(
+        'name NOT IN (@keep)', 'name <> @keep', 'name NOT LIKE @keep', 'name <> ALL(ARRAY[@keep])', 'lower(name) <> lower(@keep)', 'id IN (@keep)'
+    ) {
+        Invoke-PgQuery "DROP TABLE IF EXISTS u; CREATE TABLE u (id, name) AS VALUES (1, 'ann'), (2, 'bob'), (3, 'cy')"
+        foreach ($keep in ('ann', 'bob'), @('ann'), @()) {
+            { Invoke-PgQuery "DELETE FROM u WHERE id = 3; DELETE FROM u WHERE $_" @{ keep = $keep } } | Should -Throw '*<> ALL(@keep)*'
+        }
+
+        (Invoke-PgQuery 'SELECT count(*) AS n FROM u').n | Should -Be 3
+    }
+
+    It 'passes a list as an array, also to a table of the same call' {
+        (Invoke-PgQuery 'SELECT name FROM u WHERE id > @id AND name <> ALL(@keep) AND id = ANY(@ids)' @{ id = 0; keep = 'ann', 'bob'; ids = 1..3 }).name | Should -Be cy
+        (Invoke-PgQuery 'CREATE TEMP TABLE t (v int[]); PREPARE p AS SELECT 1; INSERT INTO t VALUES (@v); SELECT v FROM t WHERE v = @v' @{ v = 1, 2 }).v | Should -Be 1, 2
+    }
+
+    It 'reports a value that the SQL does not use' {
+        { Invoke-PgQuery 'DELETE FROM u WHERE name NOT IN ($1)' ann, bob } | Should -Throw '*$2*does not use*'
+        { Invoke-PgQuery "DELETE FROM u WHERE name <> '@keep'" @{ keep = 'ann' } } | Should -Throw '*in quotes*'
+        { Invoke-PgQuery 'DELETE FROM u' @{ id = 1 } -WarningAction Stop 3>$null } | Should -Throw '*does not use the value of @id*'
+        (Invoke-PgQuery 'SELECT count(*) AS n FROM u' $null).n | Should -Be 3
+    }
+
+    It 'warns of a value that PowerShell has converted' {
+        $null = Invoke-PgQuery 'SELECT @zip, @version, @n' @{ zip = 01067; version = 1.10; n = 5 } -WarningVariable named
+        $null = Invoke-PgQuery 'SELECT $1, $2' 30s, 5 -WarningVariable listed
+        $null = Invoke-PgQuery 'SELECT $1' 007 -WarningVariable single
+        @($named; $listed; $single) -replace '.* passes (\S+) .*', '$1' | Sort-Object | Should -Be '007', '01067', '1.10', '30s'
+    }
+
     It 'limits the duration of a statement' {
         Invoke-PgQuery 'VACUUM ledger; -- alone' -Timeout 1m
         { Invoke-PgQuery 'SELECT pg_sleep($1)' 600 -Timeout 1 } | Should -Throw '*statement timeout*'

@@ -21,4 +21,7 @@ internal sealed class QueryRequest(string sql)
 
     /// <summary>Receives the column names and the values of each row.</summary>
     public required Func<string[], object?[], Task> WriteRow { get; init; }
+
+    /// <summary>Returns false when further rows are of no use. The SQL still runs to its end.</summary>
+    public required Func<bool> WantsRows { get; init; }
 }

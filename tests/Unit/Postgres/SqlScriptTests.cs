@@ -30,6 +30,27 @@ public sealed class SqlScriptTests
         SqlScript.Parse("begin; SELECT @b, @a, @b; SELECT @a; end", Values).Select(s => $"{s.Text}:{string.Join(',', s.Values)}"));
 
     [Theory]
+    [InlineData("SELECT @a; SELECT @b", "")]
+    [InlineData("SELECT @a -- AND @b", "@b")]
+    [InlineData("SELECT @a, 'ann@b', '@a', '@best'", "@b")]
+    public void Unused_values_are_found(string sql, string unused) =>
+        Assert.Equal(unused, string.Join(' ', SqlScript.FindUnused(sql, Values)));
+
+    [Theory]
+    [InlineData("DELETE FROM t WHERE name <> '@a'", "@a")]
+    [InlineData("DELETE FROM t WHERE name NOT LIKE E'%@A%'", "@a")]
+    [InlineData("DELETE FROM t WHERE name NOT IN ($1)", "$1 $2")]
+    [InlineData("DELETE FROM t", "$1")]
+    public void An_unused_value_that_changes_the_meaning_is_refused(string sql, string given)
+    {
+        var values = given.Split(' ').ToDictionary(name => name, object? (_) => "ann");
+
+        var error = Assert.Throws<PgClusterException>(() => SqlScript.FindUnused(sql, values));
+
+        Assert.Contains(given.Split(' ')[^1], error.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
     [InlineData("DELETE FROM t WHERE id = @id", "@id")]
     [InlineData("SELECT @a; DELETE FROM t WHERE id=@_id", "@_id")]
     [InlineData("UPDATE t SET x = $1 WHERE id = @b", "$1")]

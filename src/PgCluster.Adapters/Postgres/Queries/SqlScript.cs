@@ -10,6 +10,9 @@ internal sealed record SqlStatement(string Text, IReadOnlyList<object?> Values, 
     /// <summary>The line of the script on which it begins; 0 for a statement that was added.</summary>
     public int Line { get; init; }
 
+    /// <summary>The placeholders of <see cref="Values"/> in the script, such as @name.</summary>
+    public IReadOnlyList<string> Names { get; init; } = [];
+
     public bool OpensTransaction => Keywords is ["BEGIN" or "START", ..] || (EndsTransaction && Keywords is [.., "AND", "CHAIN"]);
 
     public bool EndsTransaction =>
@@ -37,9 +40,36 @@ internal static partial class SqlScript
             {
                 Remedy = "end the SQL with COMMIT or ROLLBACK",
             },
-            null when statements.Count > 1 => [new("BEGIN", [], []), .. statements, new("COMMIT", [], [])],
+            null when statements.Count > 1 => [new("BEGIN", [], ["BEGIN"]), .. statements, new("COMMIT", [], ["COMMIT"])],
             _ => statements,
         };
+    }
+
+    /// <summary>The named values that no statement uses. Several calls may share one hashtable, so these are no error.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: the SQL would not mean what was written.</exception>
+    public static IReadOnlyList<string> FindUnused(string sql, IReadOnlyDictionary<string, object?> parameters)
+    {
+        var used = Parse(sql, parameters).SelectMany(statement => statement.Names);
+        var unused = parameters.Keys.Except(used, StringComparer.OrdinalIgnoreCase).ToList();
+        if (unused.Find(name => !IsNamedParameter(name)) is { } position)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"-Parameter has a value for {position}, which the SQL does not use")
+            {
+                Remedy = "remove the value; to pass a list, use a hashtable and = ANY(@name) or <> ALL(@name)",
+            };
+        }
+
+        var literals = Token().Matches(sql).Select(token => token.Value).Where(token => token is ['\'', ..] or [_, '\'', ..]);
+        var quoted = literals.SelectMany(literal => NameInLiteral().Matches(literal)).Select(name => name.Value);
+        if (unused.Intersect(quoted, StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } text)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"{text} is in quotes in the SQL, where it is text and not a parameter")
+            {
+                Remedy = $"remove the quotes around {text}, or remove its value from -Parameter",
+            };
+        }
+
+        return unused;
     }
 
     private static IEnumerable<SqlStatement> Split(string sql, IReadOnlyDictionary<string, object?> parameters)
@@ -53,7 +83,11 @@ internal static partial class SqlScript
             {
                 if (!isEmpty)
                 {
-                    yield return new(text.ToString().Trim(), [.. used.Select(name => parameters[name])], [.. words]) { Line = firstLine };
+                    yield return new(text.ToString().Trim(), [.. used.Select(name => parameters[name])], [.. words])
+                    {
+                        Line = firstLine,
+                        Names = used,
+                    };
                 }
 
                 (text, used, words, isEmpty) = (new(), [], [], true);
@@ -115,6 +149,10 @@ internal static partial class SqlScript
 
         return $"${used.IndexOf(name) + 1}";
     }
+
+    // An email address is no parameter.
+    [GeneratedRegex(@"(?<!\w)@\w+")]
+    private static partial Regex NameInLiteral();
 
     // An unterminated literal or comment extends to the end, where the server reports it. The last token is empty.
     [GeneratedRegex(

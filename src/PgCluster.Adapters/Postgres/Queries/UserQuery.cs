@@ -20,16 +20,27 @@ internal static class UserQuery
             await using var connection = await source.OpenConnectionAsync(cancellationToken);
             isLoggedIn = true;
             connection.Notice += (_, e) => request.Notify($"{node.Name}: {e.Notice.MessageText}", e.Notice.InvariantSeverity == "WARNING");
+            var rows = new HeldRows(request);
+            var isInTransaction = false;
             foreach (var statement in statements)
             {
                 line = statement.Line;
-
-                // Every type has a text form, including those that the driver cannot read.
-                await using var command = new NpgsqlCommand(statement.Text, connection) { AllResultTypesAreUnknown = true };
-                command.Parameters.AddRange(ParametersOf(statement));
-                if (await ReadAsync(command, request, cancellationToken) is >= 0 and var rows)
+                await using (var trial = CommandOf(statement, connection))
                 {
-                    request.Notify($"{node.Name}: rows affected: {rows}", false);
+                    await ListParameters.VerifyAsync(trial, statement, cancellationToken);
+                }
+
+                await using var command = CommandOf(statement, connection);
+                var affected = await ReadAsync(command, request, rows, cancellationToken);
+                isInTransaction = statement.OpensTransaction || (isInTransaction && !statement.EndsTransaction);
+                if (!isInTransaction || statement.EndsTransaction)
+                {
+                    await rows.ReleaseAsync();
+                }
+
+                if (affected >= 0)
+                {
+                    request.Notify($"{node.Name}: rows affected: {affected}", false);
                 }
             }
         }
@@ -50,14 +61,28 @@ internal static class UserQuery
         }
     }
 
-    /// <summary>Returns the number of rows that the statement changed, or -1.</summary>
-    private static async Task<int> ReadAsync(NpgsqlCommand command, QueryRequest request, CancellationToken cancellationToken)
+    private static NpgsqlCommand CommandOf(SqlStatement statement, NpgsqlConnection connection)
     {
+        // Every type has a text form, including those that the driver cannot read.
+        var command = new NpgsqlCommand(statement.Text, connection) { AllResultTypesAreUnknown = true };
+        command.Parameters.AddRange(ParametersOf(statement));
+        return command;
+    }
+
+    /// <summary>Returns the number of rows that the statement changed, or -1.</summary>
+    private static async Task<int> ReadAsync(
+        NpgsqlCommand command, QueryRequest request, HeldRows rows, CancellationToken cancellationToken)
+    {
+        // The driver cancels only while it waits for the server. Otherwise, closing the reader would complete the statement.
+        await using var cancellation = cancellationToken.Register(command.Cancel);
         await using var reader = await command.ExecuteReaderAsync(cancellationToken);
         string[] names = [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)];
         while (await reader.ReadAsync(cancellationToken))
         {
-            await request.WriteRow(names, [.. Enumerable.Range(0, names.Length).Select(ValueOf)]);
+            if (request.WantsRows())
+            {
+                await rows.AddAsync(names, [.. Enumerable.Range(0, names.Length).Select(ValueOf)]);
+            }
         }
 
         // This waits for the commit, and reports its error.

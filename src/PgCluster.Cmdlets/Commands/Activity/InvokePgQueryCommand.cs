@@ -1,6 +1,6 @@
-using System.Collections;
 using System.Management.Automation;
 using System.Text;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -11,6 +11,8 @@ namespace PgCluster.Commands;
 public sealed class InvokePgQueryCommand : ClusterCmdlet
 {
     private static readonly string[] ReservedNames = ["Node", "Cluster", "PSObject", "PSBase", "PSAdapted", "PSExtended", "PSTypeNames"];
+
+    private readonly HashSet<string> _warned = [];
 
     /// <summary>The SQL to run. Several statements run in one transaction, unless they contain transaction commands.</summary>
     [Parameter(Mandatory = true, Position = 0, ParameterSetName = nameof(Query))]
@@ -27,6 +29,7 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
     [Parameter(ParameterSetName = nameof(File))]
     [Alias("SqlParameter")]
     [AllowNull]
+    [KeepsText]
     public object?[]? Parameter { get; set; }
 
     /// <summary>The nodes on which to run the SQL, one after another. The default is the primary.</summary>
@@ -70,9 +73,10 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
             var change = $"Run the SQL on node '{node}' of cluster '{Session}'";
             try
             {
+                var request = Request(node, pipeline);
                 if ((await pipeline.ShouldProcessAsync(change, $"{change}?", "Invoke-PgQuery")).Yes)
                 {
-                    await Client.QueryAsync(node, Request(node, pipeline), cancellationToken);
+                    await Client.QueryAsync(node, request, cancellationToken);
                 }
             }
             catch (PgClusterException e)
@@ -102,30 +106,36 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
         (await Client.GetClusterAsync(cancellationToken)).Primary
         ?? throw new PgClusterException(Reason.NoPrimary, $"cluster '{Session}' has no single primary") { Remedy = "specify -Node" };
 
-    private QueryRequest Request(string node, CmdletPipeline pipeline) => new(Query)
+    /// <summary>Also verifies the parameters, so that -WhatIf reports their faults, and -WarningAction Stop prevents the SQL.</summary>
+    private QueryRequest Request(string node, CmdletPipeline pipeline)
     {
-        Parameters = Values(),
-        Timeout = Timeout,
-        Database = Database,
-        User = Credential?.UserName,
-        Password = Credential?.GetNetworkCredential().Password,
-        Notify = (text, isWarning) => (isWarning ? (Action<string>)pipeline.Warning : pipeline.Verbose)(text),
-        WriteRow = (names, values) => pipeline.WriteAsync(Row(node, names, values)),
-    };
+        var values = new QueryValues(GivenValues(), Written);
+        var request = new QueryRequest(Query)
+        {
+            Parameters = values.ByName,
+            Timeout = Timeout,
+            Database = Database,
+            User = Credential?.UserName,
+            Password = Credential?.GetNetworkCredential().Password,
+            Notify = (text, isWarning) => (isWarning ? (Action<string>)pipeline.Warning : pipeline.Verbose)(text),
+            WriteRow = (names, row) => pipeline.WriteAsync(Row(node, names, row)),
+            WantsRows = () => !pipeline.HasLostConsumer,
+        };
+        var unused = ClusterConnection.FindUnusedParameters(request).Select(name => $"The SQL does not use the value of {name}.");
+        foreach (var warning in values.Warnings.Concat(unused).Where(_warned.Add))
+        {
+            pipeline.Warning(warning);
+        }
 
-    private Dictionary<string, object?> Values() => Parameter is [var only] && ObjectOrigins.Unwrap(only) is IDictionary named
-        ? named.Keys.Cast<object>()
-            .ToDictionary(key => "@" + $"{key}".TrimStart('@'), key => Plain(named[key]), StringComparer.OrdinalIgnoreCase)
-        : (Parameter ?? (MyInvocation.BoundParameters.ContainsKey(nameof(Parameter)) ? [null] : []))
-            .Index().ToDictionary(value => $"${value.Index + 1}", value => Plain(value.Item));
+        return request;
+    }
 
-    private static object? Plain(object? value) => ObjectOrigins.Unwrap(value) switch
+    /// <summary>A lone $null is the value of $1 if the SQL has that parameter, and otherwise stands for no values.</summary>
+    private object?[] GivenValues()
     {
-        PSCustomObject or IDictionary or System.Security.SecureString => throw new PgClusterException(
-            Reason.InvalidArgument, "a parameter has no SQL equivalent; convert it to text, for example with ConvertTo-Json"),
-        IEnumerable items and not (string or byte[]) => items.Cast<object?>().Select(Plain).ToArray(),
-        var plain => plain,
-    };
+        var isNull = Parameter is null && MyInvocation.BoundParameters.ContainsKey(nameof(Parameter));
+        return isNull && Query.Contains("$1", StringComparison.Ordinal) ? [null] : Parameter ?? [];
+    }
 
     private PSObject Row(string node, string[] names, object?[] values)
     {

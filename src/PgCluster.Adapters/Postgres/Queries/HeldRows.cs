@@ -1,0 +1,32 @@
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Holds the rows of a transaction until it has finished, so that a script does not act on an id that is then rolled back. A larger result
+/// is passed on as it arrives.
+/// </summary>
+internal sealed class HeldRows(QueryRequest request)
+{
+    private const int Capacity = 1000;
+
+    private readonly List<(string[] Names, object?[] Values)> _rows = [];
+
+    public async Task AddAsync(string[] names, object?[] values)
+    {
+        if (_rows.Count == Capacity)
+        {
+            await ReleaseAsync();
+        }
+
+        _rows.Add((names, values));
+    }
+
+    public async Task ReleaseAsync()
+    {
+        foreach (var (names, values) in _rows.TakeWhile(_ => request.WantsRows()))
+        {
+            await request.WriteRow(names, values);
+        }
+
+        _rows.Clear();
+    }
+}

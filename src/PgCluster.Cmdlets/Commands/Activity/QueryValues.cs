@@ -1,0 +1,68 @@
+using System.Collections;
+using System.Management.Automation;
+using System.Security;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>The values of <c>Invoke-PgQuery -Parameter</c>.</summary>
+internal sealed class QueryValues
+{
+    private readonly Dictionary<string, object?> _values = new(StringComparer.OrdinalIgnoreCase);
+    private readonly List<string> _warnings = [];
+    private readonly WrittenNumbers _written;
+
+    /// <param name="given">One hashtable, or the values of $1, $2 and so on.</param>
+    public QueryValues(object?[] given, WrittenNumbers written)
+    {
+        _written = written;
+        if (given is [var only] && ObjectOrigins.Unwrap(only) is IDictionary named)
+        {
+            foreach (var key in named.Keys)
+            {
+                Add("@" + $"{key}".TrimStart('@'), named[key], written.OfEntry(key, named[key]));
+            }
+
+            return;
+        }
+
+        foreach (var (index, value) in given.Index())
+        {
+            Add($"${index + 1}", value, LiteralOf(value));
+        }
+    }
+
+    /// <summary>The values by their placeholders.</summary>
+    public IReadOnlyDictionary<string, object?> ByName => _values;
+
+    /// <summary>One for each value that PowerShell has converted.</summary>
+    public IReadOnlyList<string> Warnings => _warnings;
+
+    private void Add(string name, object? value, string? literal)
+    {
+        if (!_values.TryAdd(name, Plain(name, value, literal)))
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"-Parameter has several values of {name}; keep one of them");
+        }
+    }
+
+    private string? LiteralOf(object? item) => NumberText.IsNumber(item) ? _written.OfItem(item) : null;
+
+    /// <param name="literal">The text that PowerShell has converted to the value; null if there is none.</param>
+    private object? Plain(string name, object? value, string? literal)
+    {
+        if (literal is not null)
+        {
+            _warnings.Add($"PowerShell passes {literal} in {name} as the number {NumberText.Plain(value)}. For a text, write '{literal}'.");
+        }
+
+        return ObjectOrigins.Unwrap(value) switch
+        {
+            PSCustomObject or IDictionary or SecureString => throw new PgClusterException(
+                Reason.InvalidArgument, "a parameter has no SQL equivalent; convert it to text, for example with ConvertTo-Json"),
+            IEnumerable items and not (string or byte[]) =>
+                items.Cast<object?>().Select(item => Plain(name, item, LiteralOf(item))).ToArray(),
+            var plain => plain,
+        };
+    }
+}
