@@ -30,6 +30,29 @@ Describe 'Settings' -Tag Cluster {
         "$(Get-ErrorOf { Set-PgClusterSetting @{ work_mem = 64MB } })" | Should -Match "write the size in quotes"
     }
 
+    It 'keep the meaning of <Call>' -ForEach @(
+        @{ Call = 'statement_timeout 30s'; Value = '30s' }, @{ Call = 'statement_timeout 1d'; Value = '1d' }
+        @{ Call = 'vacuum_cost_delay 100us'; Value = '100us' }, @{ Call = 'vacuum_cost_delay ([timespan]1000)'; Value = '100us' }
+        @{ Call = 'statement_timeout 500'; Value = '500' }, @{ Call = '@{ checkpoint_timeout = 45s }'; Value = '45s' }
+        @{ Call = 'shop.version 1.10'; Value = '1.10' }, @{ Call = "@{ 'shop.code' = 007 }"; Value = '007' }
+        @{ Call = '@{ log_file_mode = 0400 }'; Value = '0400' }
+    ) {
+        $plan = & ([scriptblock]::Create("Set-PgClusterSetting $Call -WhatIf")) 3>$null
+        $plan[0].NewValue | Should -BeExactly $Value
+    }
+
+    It 'refuse <_>, which has lost its meaning' -ForEach @(
+        { Set-PgClusterSetting @{ statement_timeout = 60s } -WhatIf }
+        { Set-PgClusterSetting @{ log_rotation_age = 1d } -WhatIf }
+        { Set-PgClusterSetting @{ 'shop.cache' = 64MB } -WhatIf }
+        { $table = @{ vacuum_cost_delay = 50us }; Set-PgClusterSetting $table -WhatIf }
+        { $delay = 5s; Set-PgClusterSetting auto_explain.log_min_duration $delay -WhatIf }
+        { @{ lock_timeout = 5s } | Set-PgClusterSetting -WhatIf }
+        { Set-PgClusterSetting search_path public, 007 -WhatIf }
+    ) {
+        $_ | Should -Throw '*in quotes*'
+    }
+
     It 'that weaken a guarantee need a confirmation' {
         $text = Invoke-Fresh "Import-Module '$path'; try { Set-PgClusterSetting @{ fsync = 'off' } -ConfigFile '$($playground.ConfigFile)' 3>`$null } catch { `"refused: `$_`" }"
         $text | Should -Match '^refused: .*(NonInteractive|not interactive)'

@@ -73,7 +73,7 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
             _file = ClusterCatalog.FileOf(name);
         }
 
-        _overrides = OptionTable.Read(Option);
+        _overrides = OptionTable.Read(Option, Written);
         var section = Patroni is null ? "tls" : "patroni";
         Add($"{section}.ca_file", TlsCaFile);
         Add($"{section}.cert_file", TlsCertFile);

@@ -77,7 +77,7 @@ public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
             EtcdEndpoints = EtcdEndpoint,
             AgentPort = AgentPort,
             HttpPort = HttpPort,
-        }.Compose(OptionTable.Read(Option));
+        }.Compose(OptionTable.Read(Option, Written));
         if (_path is null)
         {
             await pipeline.WriteAsync(toml);

@@ -8,16 +8,33 @@ namespace PgCluster.Cmdlets;
 /// <param name="Node">Null for the whole cluster.</param>
 internal sealed record SettingAssignment(string Name, string Value, bool IsNumber, string? Node = null)
 {
-    public static SettingAssignment Of(string name, object? value) => ObjectOrigins.Unwrap(value) is { } plain
-        ? new(name, OptionTable.Text(plain), plain is IFormattable)
-        : throw Invalid($"the value of {name} is $null", "use '' for an empty value, or Reset-PgClusterSetting to remove it");
+    /// <summary>The unit that PowerShell has, or may have, removed from the number; null if there is no sign of one.</summary>
+    public string? LostUnit { get; init; }
 
-    public static IEnumerable<SettingAssignment> OfTable(IDictionary table) =>
-        table.Keys.Cast<object>().Select(key => Of($"{key}", table[key]));
+    public static SettingAssignment Of(string name, object? value, WrittenNumbers written)
+    {
+        if (ObjectOrigins.Unwrap(value) is not { } plain)
+        {
+            throw Invalid($"the value of {name} is $null", "use '' for an empty value, or Reset-PgClusterSetting to remove it");
+        }
+
+        if (NumberText.OfArgument(value) is { } argument)
+        {
+            return new(name.Trim(), argument, IsNumber: NumberText.SuffixOf(argument) is null);
+        }
+
+        var literal = written.OfEntry(name, value);
+        var unit = literal is null ? NumberText.TimeUnitOf(plain) : NumberText.SuffixOf(literal);
+        var text = literal is not null && unit is null ? literal : OptionTable.TextOf(name, plain, written);
+        return new(name.Trim(), text, NumberText.IsNumber(plain)) { LostUnit = unit };
+    }
+
+    public static IEnumerable<SettingAssignment> OfTable(IDictionary table, WrittenNumbers written) =>
+        table.Keys.Cast<object>().Select(key => Of($"{key}", table[key], written));
 
     /// <summary>An empty cell is a missing value, unless the row comes from Get-PgClusterSetting.</summary>
     /// <param name="value">Replaces the row's value, unless it is null.</param>
-    public static SettingAssignment OfRow(PSObject row, object? value)
+    public static SettingAssignment OfRow(PSObject row, object? value, WrittenNumbers written)
     {
         var name = $"{(row.Properties["Name"] ?? row.Properties["Setting"])?.Value}".Trim();
         var cell = ObjectOrigins.Unwrap(row.Properties[nameof(Value)]?.Value);
@@ -36,7 +53,7 @@ internal sealed record SettingAssignment(string Name, string Value, bool IsNumbe
 
         return value is null && row.Properties["Source"] is null && string.IsNullOrWhiteSpace($"{cell}")
             ? throw Invalid($"the row of {name} has no value", $"for an empty value, run Set-PgClusterSetting {name} ''")
-            : Of(name, value ?? cell);
+            : Of(name, value ?? cell, written);
     }
 
     /// <summary>Values with the same nodes share one rollout.</summary>
@@ -46,12 +63,14 @@ internal sealed record SettingAssignment(string Name, string Value, bool IsNumbe
         return twice is not null ? throw Invalid($"the input has several values of {twice.First().Name}", "keep one of them") :
         [
             .. from one in all
-               group one.Node by (one.Name, one.Value, one.IsNumber, one.Node is null) into nodes
+               group one.Node by (one.Name, one.Value, one.IsNumber, one.LostUnit, one.Node is null) into nodes
                group nodes.Key by string.Join(',', nodes) into values
                select new SettingsRequest
                {
                    Values = values.ToDictionary(one => one.Name, string? (one) => one.Value),
                    Numbers = [.. values.Where(one => one.IsNumber).Select(one => one.Name)],
+                   LostUnits = values.Where(one => one.LostUnit is not null)
+                       .ToDictionary(one => one.Name, one => one.LostUnit!, StringComparer.OrdinalIgnoreCase),
                    Nodes = values.Key.Length == 0 ? null : values.Key.Split(','),
                },
         ];

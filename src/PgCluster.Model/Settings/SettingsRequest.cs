@@ -41,4 +41,10 @@ public sealed record SettingsRequest
 
     /// <summary>The requesting user, as user@host.</summary>
     public string Actor { get; init; } = "";
+
+    /// <summary>
+    /// The units, in lower case, that PowerShell has removed from the numbers of these settings, such as s for an unquoted 30s. Only the
+    /// plan of the client needs them.
+    /// </summary>
+    internal IReadOnlyDictionary<string, string>? LostUnits { get; init; }
 }

@@ -102,7 +102,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
         _sessions = RunspaceSessions.Current;
         _folder = GetUnresolvedProviderPathFromPSPath(Path ?? Name);
         _package = Package is null ? null : GetUnresolvedProviderPathFromPSPath(Package);
-        _backup = OptionTable.Read(BackupOption);
+        _backup = OptionTable.Read(BackupOption, Written);
         if (PassphraseFile is not null)
         {
             _backup["passphrase_file"] = PassphraseFile;

@@ -84,7 +84,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
             Site = Site,
             Tls = Tls,
             Backup = Backup,
-            Settings = OptionTable.Read(Setting),
+            Settings = OptionTable.Read(Setting, Written),
             AgentExecutable = ModuleFiles.Agent,
             ReadyTimeout = TimeoutSec is { } seconds ? TimeSpan.FromSeconds(seconds) : null,
         };

@@ -18,7 +18,7 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
     private readonly HashSet<string> _skipped = [];
     private SettingAssignment[] _current = [];
 
-    /// <summary>The new values by name, such as <c>@{ max_connections = 400; work_mem = '64MB' }</c>. Put sizes in quotes.</summary>
+    /// <summary>The new values by name, such as <c>@{ max_connections = 400; work_mem = '64MB' }</c>. Put units in quotes.</summary>
     [Parameter(Mandatory = true, Position = 0, ParameterSetName = Table)]
     [ValidateNotNullOrEmpty]
     public IDictionary Setting { get; set; } = new Hashtable();
@@ -29,7 +29,7 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
     [ArgumentCompleter(typeof(SettingCompleter))]
     public string? Name { get; set; }
 
-    /// <summary>Its value, such as <c>64MB</c>, <c>200</c>, <c>$true</c> or a <c>TimeSpan</c>.</summary>
+    /// <summary>Its value, such as <c>64MB</c>, <c>30s</c>, <c>200</c>, <c>$true</c> or a <c>TimeSpan</c>.</summary>
     [Parameter(Mandatory = true, Position = 1, ParameterSetName = One)]
     [Parameter(ParameterSetName = Rows)]
     public PSObject? Value { get; set; }
@@ -60,16 +60,12 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
     protected override void PrepareProcess()
     {
         base.PrepareProcess();
-
-        // PowerShell converts the argument 64MB to a number, and keeps the text that was typed.
-        var hasUnit = Value is { BaseObject: int or long or double or decimal } && char.IsLetter(Value.ToString()[^1]);
-        var value = hasUnit ? (object)Value!.ToString() : Value;
         var values = (InputObject, Name) switch
         {
-            ({ BaseObject: IDictionary table }, _) => SettingAssignment.OfTable(table),
-            ({ } row, _) => [SettingAssignment.OfRow(row, value)],
-            (_, { } name) => [SettingAssignment.Of(name, value)],
-            _ => SettingAssignment.OfTable(Setting),
+            ({ BaseObject: IDictionary table }, _) => SettingAssignment.OfTable(table, Written),
+            ({ } row, _) => [SettingAssignment.OfRow(row, Value, Written)],
+            (_, { } name) => [SettingAssignment.Of(name, Value, Written)],
+            _ => SettingAssignment.OfTable(Setting, Written),
         };
         var nodes = Input.IsPiped(nameof(Node)) && ObjectNames.TypeOf(Input.Record!) == nameof(ClusterSetting)
             ? ObjectNames.ScopeOfSetting(Input.Record!)

@@ -101,6 +101,10 @@ internal sealed record SettingsProposal(
             : throw new PgClusterException(
                 Reason.NodeNotFound, $"no node is named {scope}; the nodes are {string.Join(", ", config.Nodes.Select(n => n.Name))}");
 
+    /// <summary>True if the setting is a plain count, or has this unit by default, as checkpoint_timeout has s.</summary>
+    private static bool KeepsMeaningWithout(string unit, ServerSetting? setting) =>
+        setting is { Type: "integer" or "real" } && (string.IsNullOrEmpty(setting.Unit) || setting.Unit == unit);
+
     private static SettingValues Apply(
         SettingValues values, (string Scope, string Name, string? Value) edit, SettingValues? before, NodeConfiguration server,
         SettingsRequest request)
@@ -125,6 +129,8 @@ internal sealed record SettingsProposal(
             "0" or "-1" => null,
             _ when SettingText.IsMemory(setting) && request.Numbers?.Contains(name, StringComparer.OrdinalIgnoreCase) == true =>
                 $"the number {value} has no unit; write the size in quotes, for example '64MB'",
+            _ when request.LostUnits?.GetValueOrDefault(name) is { } unit && !KeepsMeaningWithout(unit, setting) =>
+                $"PowerShell has removed the unit {unit} from the number {value}; write the value in quotes, for example '30s'",
             _ => null,
         };
         return problem is null
