@@ -53,7 +53,9 @@ internal sealed class RestoredCopy : IRestoredCopy
     public async Task CheckAsync(CancellationToken cancellationToken)
     {
         // pg_amcheck creates its extension. An event trigger would see that, and might write to another system.
-        var (_, errors) = await Surveyor.InEachDatabaseAsync("UPDATE pg_event_trigger SET evtenabled = 'D'", cancellationToken);
+        // It creates it in pg_catalog. In a schema where an ordinary role may create functions, it would call that role's overloads.
+        var (_, errors) = await Surveyor.InEachDatabaseAsync(
+            "UPDATE pg_event_trigger SET evtenabled = 'D'; DROP EXTENSION IF EXISTS amcheck CASCADE", cancellationToken);
         var faults = (await TryServingAsync(cancellationToken)).Faults.Where(fault => fault.IsCertain);
         errors.AddRange(errors.Count > 0 ? [] : ServingRule.DescribeDatabases(faults).Select(finding => finding.Text));
         if (errors.Count > 0)

@@ -101,7 +101,7 @@ internal sealed partial class PgUpgrade(
         var environment = new Dictionary<string, string?>(command.Environment)
         {
             // The catalog queries of pg_dump need no JIT compilation.
-            ["PGOPTIONS"] = $"{OwnSession.Options} -c idle_session_timeout=0 -c jit=off",
+            ["PGOPTIONS"] = $"{OwnSession.UpgradeOptions} -c idle_session_timeout=0 -c jit=off",
             [Mark] = newData, ["PGHOST"] = null, ["PGHOSTADDR"] = null,
             ["PGPASSWORD"] = survey.Superuser != server.Options.User ? null : server.Options.Password ?? PasswordFile.Lookup(
                 server.Options.PassFile, server.Options.Host, server.Options.Port, server.Options.Database, survey.Superuser),

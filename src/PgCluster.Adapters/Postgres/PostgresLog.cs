@@ -97,6 +97,9 @@ internal static partial class PostgresLog
     [LoggerMessage(3014, LogLevel.Information, "Could not check database {Database} on {Node} for unlogged tables: {Why}")]
     internal static partial void NotEntered(ILogger logger, string node, string database, string why);
 
+    [LoggerMessage(3071, LogLevel.Warning, "Did not prewarm database {Database} on {Node}: {Why}")]
+    internal static partial void NotPrewarmed(ILogger logger, string node, string database, string why);
+
     [LoggerMessage(3020, LogLevel.Warning, "PostgreSQL on {Node} exited during startup. The server log says: {Lines}")]
     internal static partial void DiedStarting(ILogger logger, string node, string lines);
 

@@ -65,7 +65,7 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
     /// <summary>An <see cref="OwnSession"/> overrides settings that can refuse every other session.</summary>
     private async Task LogInAsApplicationAsync(CancellationToken cancellationToken)
     {
-        await using var sql = new PostgresConnection(_temporary.LoginTo("postgres"), server.Time, server.Logger, startupOptions: "");
+        await using var sql = new PostgresConnection(_temporary.LoginTo("postgres"), server.Time, server.Logger, asApplication: []);
         await using var session = await sql.OpenAsync(cancellationToken);
     }
 

@@ -13,29 +13,51 @@ internal sealed class BufferPrewarm(ServerInstance server, ServerSql db, Upstrea
     private const string Databases =
         "SELECT json_object_agg(oid, datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";
 
-    private const string Schema = "SELECT extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'pg_prewarm'";
+    // A function can only be called by name, and the owner of its schema can give that name to another. Empty for such a schema.
+    private const string Schema = """
+        SELECT CASE WHEN rolsuper OR rolname = current_user THEN extnamespace::regnamespace::text ELSE '' END
+        FROM pg_extension
+        JOIN pg_proc ON pronamespace = extnamespace AND proname = 'autoprewarm_dump_now' AND probin IS NOT NULL
+        JOIN pg_namespace n ON n.oid = extnamespace
+        JOIN pg_database ON datname = current_database()
+        JOIN pg_roles r ON r.oid = CASE WHEN pg_get_userbyid(nspowner) = 'pg_database_owner' THEN datdba ELSE nspowner END
+        WHERE extname = 'pg_prewarm'
+        """;
+
+    private const string Untrusted =
+        "an ordinary role owns the schema of pg_prewarm; run ALTER EXTENSION pg_prewarm SET SCHEMA pg_catalog in that database";
 
     /// <summary>See <see cref="Engine.Ports.IServerQueries.PrewarmAsync"/>.</summary>
     public async Task<long?> RunAsync(CancellationToken cancellationToken)
     {
         BufferList? buffers = null;
         long? pages = null;
+        string? skipped = null;
         foreach (var database in JsonElement.Parse(await db.RunAsync(Databases, cancellationToken) ?? "{}").EnumerateObject())
         {
             var options = server.Options with { Database = database.Value.GetString()! };
             await using var local = new PostgresConnection(options, server.Time, server.Logger);
-            if (await FindSchemaAsync(local, options, cancellationToken) is not { } schema)
-            {
-                continue;
-            }
-
+            await using var session = await TryOpenAsync(local, options, cancellationToken);
             try
             {
-                buffers ??= await ReadBuffersAsync(options, schema, cancellationToken);
+                var schema = session is null ? null : await PostgresConnection.ScalarAsync(session, Schema, cancellationToken);
+                if (schema is null)
+                {
+                    continue;
+                }
+
+                if (schema.Length == 0)
+                {
+                    PostgresLog.NotPrewarmed(server.Logger, options.NodeName, options.Database, Untrusted);
+                    skipped = options.Database;
+                    continue;
+                }
+
+                buffers ??= await ReadBuffersAsync(options, cancellationToken);
                 pages ??= 0;
                 foreach (var ranges in buffers.RangesOf(uint.Parse(database.Name, CultureInfo.InvariantCulture)).Chunk(RangesPerStatement))
                 {
-                    var loaded = await local.ScalarAsync(Load(schema, ranges), Timeout.InfiniteTimeSpan, cancellationToken);
+                    var loaded = await PostgresConnection.ScalarAsync(session!, Load(schema, ranges), cancellationToken);
                     pages += long.Parse(loaded ?? "0", CultureInfo.InvariantCulture);
                 }
             }
@@ -43,6 +65,11 @@ internal sealed class BufferPrewarm(ServerInstance server, ServerSql db, Upstrea
             {
                 throw server.Unavailable($"could not prewarm database {options.Database}", e);
             }
+        }
+
+        if (pages is null && skipped is not null)
+        {
+            throw server.Unavailable($"did not prewarm database {skipped}: {Untrusted}");
         }
 
         return pages;
@@ -63,32 +90,41 @@ internal sealed class BufferPrewarm(ServerInstance server, ServerSql db, Upstrea
             """;
     }
 
-    /// <summary>The schema of the extension; null if it is not installed, or the agent may not connect to the database.</summary>
-    private async Task<string?> FindSchemaAsync(PostgresConnection local, LocalPostgresOptions options, CancellationToken cancellationToken)
+    /// <summary>Null if the agent may not connect to the database.</summary>
+    private async Task<NpgsqlConnection?> TryOpenAsync(
+        PostgresConnection local, LocalPostgresOptions options, CancellationToken cancellationToken)
     {
         try
         {
-            return await local.ScalarAsync(Schema, options.ConnectTimeout, cancellationToken);
+            return await local.OpenAsync(cancellationToken);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
-            PostgresLog.NotEntered(server.Logger, options.NodeName, options.Database, e.Message);
+            PostgresLog.NotPrewarmed(server.Logger, options.NodeName, options.Database, e.Message);
             return null;
         }
     }
 
-    private async Task<BufferList> ReadBuffersAsync(LocalPostgresOptions options, string schema, CancellationToken cancellationToken)
+    private async Task<BufferList> ReadBuffersAsync(LocalPostgresOptions options, CancellationToken cancellationToken)
     {
         await using var source = new PostgresConnection(
             options with { Host = primary.Host, Port = primary.Port, Password = null }, server.Time, server.Logger, isElsewhere: true);
-        await source.ScalarAsync($"SELECT {schema}.autoprewarm_dump_now()", Timeout.InfiniteTimeSpan, cancellationToken);
+        await using var session = await source.OpenAsync(cancellationToken);
+
+        // The standby may not have replayed a change of the schema yet.
+        if (await PostgresConnection.ScalarAsync(session, Schema, cancellationToken) is not { Length: > 0 } schema)
+        {
+            throw server.Unavailable($"did not prewarm database {options.Database}: pg_prewarm has changed on {primary.Name}");
+        }
+
+        await PostgresConnection.ScalarAsync(session, $"SELECT {schema}.autoprewarm_dump_now()", cancellationToken);
         var buffers = new BufferList();
         for (long offset = 0; ; offset += BytesPerRead)
         {
             var read = string.Create(
                 CultureInfo.InvariantCulture,
                 $"SELECT encode(pg_read_binary_file('autoprewarm.blocks', {offset}, {BytesPerRead}, false), 'escape')");
-            if (await source.ScalarAsync(read, Timeout.InfiniteTimeSpan, cancellationToken) is not { Length: > 0 } part)
+            if (await PostgresConnection.ScalarAsync(session, read, cancellationToken) is not { Length: > 0 } part)
             {
                 return buffers;
             }

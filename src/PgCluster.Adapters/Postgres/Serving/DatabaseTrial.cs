@@ -27,15 +27,18 @@ internal sealed class DatabaseTrial(
     internal const string ReadOnly = "read-only";
 
     // DROP DATABASE and CREATE DATABASE wait five seconds for other sessions to end.
-    private const string StatementTimeout = "-c statement_timeout=4s";
+    private const string StatementTimeout = "statement_timeout=4s";
 
-    // The database's owner controls the defaults, so they are overridden before the first query.
-    private const string ProtectSql = """
+    private const string PrepareSql = """
         SHOW default_transaction_isolation; SET default_transaction_isolation = 'read committed';
-        SET search_path = pg_catalog; SET role = none; SET jit = off; SET idle_session_timeout = '4s'
+        SET jit = off; SET idle_session_timeout = '4s'
         """;
 
+    private const string NotPreloaded = "not preloaded";
+
+    // No statement calls a function of the database: its owner can rename schemas, so the name could mean another function by then.
     // Unlike LOAD, the validator needs no superuser, and also finds a library that lacks a function.
+    // pg_stat_statements defines its settings only if it was preloaded.
     private const string ObjectsSql = $"""
         WITH collations AS (
           SELECT * FROM pg_collation WHERE oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass))
@@ -45,10 +48,10 @@ internal sealed class DatabaseTrial(
             md5(string_agg(prosrc, ' ')), probin, 'EXECUTE')
           FROM pg_proc WHERE oid >= 10000 AND probin IS NOT NULL GROUP BY probin
           UNION ALL
-          SELECT '{Extension}', extname::text, CASE WHEN extname = 'pg_stat_statements'
-            THEN format('SELECT count(*) FROM %s.pg_stat_statements(false)', extnamespace::regnamespace) END
-          FROM pg_extension e WHERE extname <> 'pg_stat_statements' OR EXISTS (
-            SELECT FROM pg_proc WHERE proname = extname AND pronamespace = extnamespace AND proargtypes = '16' AND probin IS NOT NULL)
+          SELECT '{Extension}', extname::text, NULL FROM pg_extension
+          UNION ALL
+          SELECT '{NotPreloaded}', extname::text, NULL FROM pg_extension
+          WHERE extname = 'pg_stat_statements' AND NOT EXISTS (SELECT FROM pg_settings WHERE name = 'pg_stat_statements.max')
           UNION ALL
           SELECT 'collation', collname::text, format('SELECT %L < %L COLLATE %s, %L', 'a', 'b', oid::regcollation, to_json(c))
           FROM collations c
@@ -78,10 +81,9 @@ internal sealed class DatabaseTrial(
     internal async Task<SessionResult> RunAsync(TrialSession target)
     {
         var result = new SessionResult([], []);
-        var setting = target.Setting?.Replace(@"\", @"\\", StringComparison.Ordinal).Replace(" ", @"\ ", StringComparison.Ordinal);
         await using var sql = new PostgresConnection(
             loginTo(target.Database) with { ConnectTimeout = NodeInspection.StepTimeout }, server.Time, server.Logger,
-            startupOptions: setting is null ? StatementTimeout : $"{StatementTimeout} -c {setting}");
+            asApplication: target.Setting is null ? [StatementTimeout] : [StatementTimeout, target.Setting]);
         try
         {
             Queue<(string Part, string Sql)>? statements = null;
@@ -89,7 +91,7 @@ internal sealed class DatabaseTrial(
             {
                 sql.Forget();
                 await using var session = await sql.OpenAsync(cancellation);
-                var isolation = await AskAsync(session, ProtectSql);
+                var isolation = await AskAsync(session, PrepareSql);
                 statements ??= target.Role is null ? await ListAsync(session, isolation, target, result) : [];
                 await UseAsync(session, statements, target, result);
             }
@@ -111,6 +113,11 @@ internal sealed class DatabaseTrial(
         if (isolation == "serializable" && objects.Exists(one => one.Kind == "standby"))
         {
             result.Faults.Add(new(target.Database, "a query", "a standby refuses the default isolation level serializable", false));
+        }
+
+        foreach (var (_, name, _) in objects.Where(one => one.Kind == NotPreloaded))
+        {
+            result.Faults.Add(new(target.Database, $"{Extension} {name}", $"{name} must be loaded via shared_preload_libraries"));
         }
 
         return new(objects.Where(one => one.Sql is not null && !_passed.Contains(one.Sql)).Select(o => ($"{o.Kind} {o.Name}", o.Sql!)));

@@ -12,25 +12,47 @@ internal static class OwnSession
     private const int IdleSessionTimeout = 14;
     private const int TransactionTimeout = 17;
 
-    /// <summary>
-    /// The startup options, which override all defaults. Each must exist from version 13 on, or the connection is refused.
-    /// </summary>
-    internal static readonly string Options = string.Join(' ', new[]
-    {
+    // A database's owner controls its defaults. With these, names mean the system's own objects, and a statement means what it says.
+    private static readonly string[] Protection =
+    [
+        "search_path=pg_catalog",
+        "role=none",
+        "standard_conforming_strings=on",
+        "array_nulls=on",
+        "transform_null_equals=off",
+        "quote_all_identifiers=off",
+        "exit_on_error=off",
+
+        // Both would evaluate a table's own expressions.
+        "row_security=off",
+        "constraint_exclusion=off",
+    ];
+
+    private static readonly string[] Defaults =
+    [
         "default_transaction_isolation=read committed",
         "default_transaction_read_only=off",
         "default_transaction_deferrable=off",
         "statement_timeout=0",
         "lock_timeout=0",
         "idle_in_transaction_session_timeout=0",
-
-        // Prevents users from substituting their own functions for those that the agent calls as a superuser.
-        "search_path=pg_catalog",
-        "role=none",
         "local_preload_libraries=",
         "DateStyle=ISO",
         "IntervalStyle=postgres",
-    }.Select(setting => "-c " + setting.Replace(" ", "\\ ", StringComparison.Ordinal)));
+    ];
+
+    /// <summary>
+    /// The startup options, which override all defaults. Each must exist from version 13 on, or the connection is refused. The encoding is
+    /// for programs that choose none, such as psql: in SJIS, a character could swallow the backslash that escapes the next one.
+    /// </summary>
+    internal static readonly string Options = Protected([.. Defaults, "client_encoding=SQL_ASCII"]);
+
+    /// <summary>pg_upgrade dumps each database in the encoding of its session, which must be the database's own.</summary>
+    internal static readonly string UpgradeOptions = Protected(Defaults);
+
+    /// <summary>The startup options for these settings, each as name=value, and for those that every privileged session needs.</summary>
+    internal static string Protected(IEnumerable<string> settings) =>
+        string.Join(' ', settings.Concat(Protection).Select(setting => "-c " + string.Concat(setting.Select(Escape))));
 
     /// <summary>Applies the version-specific settings to a new session.</summary>
     internal static async Task CompleteAsync(NpgsqlConnection connection)
@@ -52,4 +74,7 @@ internal static class OwnSession
         >= IdleSessionTimeout => "SET idle_session_timeout = 0",
         _ => null,
     };
+
+    /// <summary>The server splits the options at every kind of white space.</summary>
+    private static string Escape(char c) => c == '\\' || char.IsWhiteSpace(c) ? $"\\{c}" : c.ToString();
 }

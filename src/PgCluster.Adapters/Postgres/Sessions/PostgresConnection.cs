@@ -25,10 +25,12 @@ internal sealed class PostgresConnection : IAsyncDisposable
     private readonly ConcurrentDictionary<(string Host, string Database), Lazy<NpgsqlDataSource>> _pools = new();
 
     /// <param name="database">Chooses the database; null for that of <paramref name="options"/>.</param>
-    /// <param name="startupOptions">Null for those of an <see cref="OwnSession"/>.</param>
+    /// <param name="asApplication">
+    /// The settings of a session that otherwise keeps an application's defaults, where that is safe. Null for an <see cref="OwnSession"/>.
+    /// </param>
     internal PostgresConnection(
         LocalPostgresOptions options, TimeProvider time, ILogger logger, string applicationName = ApplicationName, string? passFile = null,
-        Func<bool>? isGone = null, bool isElsewhere = false, MaintenanceDatabase? database = null, string? startupOptions = null)
+        Func<bool>? isGone = null, bool isElsewhere = false, MaintenanceDatabase? database = null, string[]? asApplication = null)
     {
         (_options, _database, _passFile) = (options, database, passFile ?? options.PassFile);
         _isGone = isGone;
@@ -40,9 +42,9 @@ internal sealed class PostgresConnection : IAsyncDisposable
             Port = options.Port,
             Username = options.User,
             ApplicationName = applicationName,
-            Options = startupOptions ?? OwnSession.Options,
+            Options = asApplication is null ? OwnSession.Options : OwnSession.Protected(asApplication),
             Timeout = seconds,
-            IncludeErrorDetail = startupOptions is not null,
+            IncludeErrorDetail = asApplication is not null,
 
             // Each statement is limited by its token, because a checkpoint may take longer than a probe.
             CommandTimeout = 0,

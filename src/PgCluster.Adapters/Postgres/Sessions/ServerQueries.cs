@@ -62,26 +62,32 @@ internal sealed class ServerQueries(ServerInstance server, ServerSql db) : IServ
 
     public async Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken)
     {
-        const string Sql = "SELECT current_state::text || ' ' || coalesce(run_id::text, '') FROM pgcluster_switchover.state";
-        await using (var sql = new PostgresConnection(server.Options with { Database = database }, server.Time, server.Logger))
+        // The database's owner may have created this relation. Unlike a query, COPY evaluates no view, cast or index expression.
+        const string Sql = "COPY pgcluster_switchover.state (current_state, run_id) TO STDOUT";
+        await using var sql = new PostgresConnection(server.Options with { Database = database }, server.Time, server.Logger);
+        using var limit = new TimeLimit(server.Options.ConnectTimeout, server.Time, cancellationToken);
+        try
         {
-            try
-            {
-                var row = await sql.ScalarAsync(Sql, server.Options.ConnectTimeout, cancellationToken);
-                return row?.Split(' ', 2) is [var state, var run]
-                    ? new SourcePointer(state, Guid.TryParse(run, out var id) ? id : null)
-                    : null;
-            }
-            catch (PostgresException e)
-                when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.InvalidSchemaName
-                    or PostgresErrorCodes.InvalidCatalogName)
-            {
-                return null;
-            }
-            catch (Exception e) when (e is NpgsqlException or TimeoutException)
-            {
-                throw server.Unavailable($"did not return the cutover state of database {database}", e);
-            }
+            var row = await ReadRowAsync(limit.Token).WaitAsync(limit.Token);
+            return row?.Split('\t') is [var state, var run] ? new SourcePointer(state, Guid.TryParse(run, out var id) ? id : null) : null;
+        }
+        catch (PostgresException e)
+            when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.InvalidSchemaName
+                or PostgresErrorCodes.InvalidCatalogName)
+        {
+            return null;
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException || (e is OperationCanceledException && limit.IsOver))
+        {
+            throw server.Unavailable($"did not return the cutover state of database {database}", e);
+        }
+
+        async Task<string?> ReadRowAsync(CancellationToken token)
+        {
+            await using var session = await sql.OpenAsync(token);
+            using var cancellation = QueryCancellation.Relay(token, out var relayed);
+            await using var rows = await session.BeginTextExportAsync(Sql, relayed);
+            return await rows.ReadLineAsync(relayed);
         }
     }
 
