@@ -35,6 +35,7 @@ namespace PgCluster.Engine;
 [JsonSerializable(typeof(SynchronousPolicyRecord))]
 [JsonSerializable(typeof(LeaderRecord))]
 [JsonSerializable(typeof(LastLeader))]
+[JsonSerializable(typeof(AbandonedTimeline))]
 [JsonSerializable(typeof(LeadershipNote))]
 [JsonSerializable(typeof(LeaderHeartbeat))]
 [JsonSerializable(typeof(StandbyLeaseRecord))]

@@ -117,9 +117,9 @@ internal sealed class ServerArchive(
         }
 
         var standby = await StandbySnapshot.TakeAsync(connection, cancellationToken);
-        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken);
         try
         {
+            var timeline = await StandbySnapshot.ReadTimelineAsync(connection, server.Timelines, cancellationToken);
             var received = await unreplayed.FindEndAsync(connection, timeline, standby.Replayed, cancellationToken);
             var (queued, gap) = queue.Inherit(timeline, received ?? standby.Received);
             PostgresLog.Inherited(server.Logger, server.Options.NodeName, queued);

@@ -44,6 +44,8 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal SkippedTimelines SkippedTimelines => new(Options.DataDirectory, Owner);
 
+    internal LocalTimelines Timelines => new(Options.DataDirectory);
+
     internal FallbackConfiguration Fallback => new(Options.DataDirectory, Owner);
 
     internal string[] ConfigArguments => PackagedServer.Arguments(Major, FindConfigFile());

@@ -87,7 +87,8 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         [
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
             StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, StoreKeys.StandbyLease,
-            StoreKeys.Released, StoreKeys.Silences, StoreKeys.LostSite, .. FeatureList.All.SelectMany(feature => feature.Keys), .. more,
+            StoreKeys.Released, StoreKeys.Silences, StoreKeys.LostSite, StoreKeys.AbandonedTimeline,
+            .. FeatureList.All.SelectMany(feature => feature.Keys), .. more,
         ];
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
     }

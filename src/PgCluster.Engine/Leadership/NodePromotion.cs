@@ -89,7 +89,7 @@ internal sealed class NodePromotion(
         // The server is running, even if its start job was cancelled. From now on, an exit is a crash.
         node.Intend(i => i.Started());
         var (name, _, standby, state) = admission.Request;
-        var timeline = LastLeader.NextTimeline(standby.Timeline, state.LastLeader);
+        var timeline = LastLeader.NextTimeline(AbandonedTimeline.HighestFor(standby, state), state.LastLeader);
 
         // Keep the earlier policies recorded for standbys that have not reached the fork position yet.
         var own = await synchronous.PrepareAsync(standby, state, voters, cancellationToken);

@@ -72,6 +72,7 @@ internal sealed class NodeRejoin(NodeContext node)
         var leader = node.LeaderOf(situation);
         var rules = node.Config.Rejoin;
         var inspected = await node.Server.StandbySource.InspectAsync(leader, cancellationToken);
+        await RecordAbandonedTimelineAsync(inspected, cancellationToken);
         var options = new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy };
         var replacedTimeline = _streamedIn == (situation.Leader.Term, node.Records.Generation)
             ? int.MaxValue
@@ -178,6 +179,7 @@ internal sealed class NodeRejoin(NodeContext node)
             throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name };
         }
 
+        await RecordAbandonedTimelineAsync(situation, cancellationToken);
         await node.Jobs.CancelAsync("an operator requested a repair");
         RejoinOutcome? outcome = null;
         var running = node.Jobs.Start(
@@ -191,6 +193,18 @@ internal sealed class NodeRejoin(NodeContext node)
             await running.CompleteAsync();
             return outcome!;
         }
+    }
+
+    private Task RecordAbandonedTimelineAsync(RejoinSituation situation, CancellationToken cancellationToken)
+    {
+        var (own, upstream) = situation;
+        if (own.SystemIdentifier != upstream.SystemIdentifier)
+        {
+            return Task.CompletedTask;
+        }
+
+        var abandoned = new AbandonedTimeline(own.SystemIdentifier, own.History.Timeline);
+        return abandoned.RecordAsync(node.Store, upstream.History.Timeline, cancellationToken);
     }
 
     private async Task<UpstreamAddress> ChooseUpstreamAsync(NodeSituation situation, CancellationToken cancellationToken)

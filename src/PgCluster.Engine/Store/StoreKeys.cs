@@ -22,6 +22,9 @@ internal sealed partial record StoreKeys(string Primary)
     /// <summary>The most recent leader. This key outlives the lease.</summary>
     public const string LastLeader = "/last-leader";
 
+    /// <summary>The highest timeline that a server began without the leader lease.</summary>
+    public const string AbandonedTimeline = "/abandoned-timeline";
+
     /// <summary>The leader's heartbeat. A leader that has not written it for the length of its lease has stopped.</summary>
     public const string LeaderHeartbeat = "/leader-beat";
 

@@ -24,17 +24,13 @@ internal sealed class LocalWal
     internal static LocalWal Read(string dataDirectory, ControlData control)
     {
         var directory = Path.Combine(dataDirectory, "pg_wal");
-        var newest = Math.Max(control.Control.Timeline, control.MinRecoveryTimeline);
-        foreach (var file in FilesIn(directory))
+        List<WalPosition> reached = [new(control.Control.Timeline, control.Control.CheckpointLsn)];
+        if (control.MinRecoveryTimeline > 0)
         {
-            // A standby records a new timeline in pg_control only some time after receiving it.
-            if (WalSegment.Parse(Path.GetFileName(file), (ulong)control.SegmentBytes) is { Timeline: var timeline } && timeline > newest
-                && File.Exists(Path.Combine(directory, TimelineHistory.FileName(timeline))))
-            {
-                newest = timeline;
-            }
+            reached.Add(new(control.MinRecoveryTimeline, control.MinRecovery));
         }
 
+        var newest = new LocalTimelines(dataDirectory).FindNewest(reached);
         var history = ReadHistory(directory, newest);
         using var reader = new WalReader(directory, history, control.SegmentBytes, control.PageBytes);
         var end = reader.FindEnd(control.Control.CheckpointLsn);

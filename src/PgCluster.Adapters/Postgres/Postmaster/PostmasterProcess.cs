@@ -53,11 +53,10 @@ internal sealed class PostmasterProcess(
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         var began = server.Time.GetTimestamp();
-        if (await IsCrashedStandbyAsync(cancellationToken))
+        if (tracker.Find() is null && ResumesAsStandby())
         {
-            // It would adopt the latest timeline in pg_wal or the archive, and still replay its own WAL past the start of that timeline.
-            // It could then never stream, although it reports the primary's timeline.
-            server.SkippedTimelines.RemoveUnreached();
+            // It would adopt the latest timeline in the archive, which another server may have begun. It would then refuse to start, or
+            // replay its own WAL past the start of that timeline and never stream. Its upstream tells it which timeline to follow.
             await restore.SuspendForStartAsync(cancellationToken);
         }
 
@@ -207,10 +206,9 @@ internal sealed class PostmasterProcess(
         }
     }
 
-    private async Task<bool> IsCrashedStandbyAsync(CancellationToken cancellationToken) =>
-        tracker.Find() is null && server.IsStandbyOnDisk() && !File.Exists(server.InData("backup_label"))
-        && ControlFile.IsIn(server.Options.DataDirectory)
-        && (await server.ReadControlAsync(cancellationToken)).State == ControlState.InArchiveRecovery;
+    /// <summary>False for a base backup, which may need the archive to find the timeline that follows it.</summary>
+    private bool ResumesAsStandby() =>
+        server.IsStandbyOnDisk() && !File.Exists(server.InData("backup_label")) && ControlFile.IsIn(server.Options.DataDirectory);
 
     private async Task<ProcessIdentity> Spawn_NeedsGateAsync(
         string[]? fallback, bool readOnly, string[] limits, CancellationToken cancellationToken)
@@ -231,6 +229,11 @@ internal sealed class PostmasterProcess(
         }
 
         server.SkippedTimelines.RemoveUnused();
+        if (ResumesAsStandby())
+        {
+            server.Timelines.RemoveUnreachedHistories(await server.ReadControlAsync(cancellationToken));
+        }
+
         if (File.Exists(server.InData(ServerInstance.StandbySignal)))
         {
             settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets);

@@ -18,6 +18,7 @@ internal static class ProbeQuery
           'written', CASE WHEN NOT r.recovery THEN pg_current_wal_lsn() END,
           'flushed', CASE WHEN NOT r.recovery THEN pg_current_wal_flush_lsn() END,
           'timeline', CASE WHEN r.recovery AND w.status IS DISTINCT FROM 'streaming' THEN ({StandbySnapshot.NewestTimeline}) END,
+          'control', CASE WHEN r.recovery AND w.status IS DISTINCT FROM 'streaming' THEN ({StandbySnapshot.ControlPositions}) END,
           'received', CASE WHEN r.recovery THEN pg_last_wal_receive_lsn() END,
           'replayed', CASE WHEN r.recovery THEN pg_last_wal_replay_lsn() END,
           'unreplayed', {UnreplayedWal.Sql},
@@ -93,7 +94,8 @@ internal static class ProbeQuery
             : status;
     }
 
-    internal static PostgresStatus Parse(string json, int postmasterPid)
+    /// <param name="timelines">Null for a server on another host.</param>
+    internal static PostgresStatus Parse(string json, int postmasterPid, LocalTimelines? timelines = null)
     {
         using var document = JsonDocument.Parse(json);
         var root = document.RootElement;
@@ -129,7 +131,7 @@ internal static class ProbeQuery
             ArchiveWaitSeconds = archiving is { } archiver ? ReadDouble(archiver, "wait") : null,
             ArchiverFailing = archiving?.GetProperty("failing").GetBoolean() ?? false,
         };
-        return isStandby ? AsStandby(common, root, receiver) : AsPrimary(common, root);
+        return isStandby ? AsStandby(common, root, receiver, timelines) : AsPrimary(common, root);
     }
 
     private static PostgresStatus AsPrimary(PostgresStatus status, JsonElement root)
@@ -147,13 +149,13 @@ internal static class ProbeQuery
         };
     }
 
-    private static PostgresStatus AsStandby(PostgresStatus status, JsonElement root, JsonElement? receiver)
+    private static PostgresStatus AsStandby(PostgresStatus status, JsonElement root, JsonElement? receiver, LocalTimelines? timelines)
     {
         var received = ReadLsn(root, "received");
         var replayed = ReadLsn(root, "replayed");
         var receiverStatus = receiver?.GetProperty("status").GetString();
         var streaming = receiverStatus == "streaming";
-        var timeline = streaming ? receiver!.Value.GetProperty("timeline").GetInt32() : root.GetProperty("timeline").GetInt32();
+        var timeline = streaming ? receiver!.Value.GetProperty("timeline").GetInt32() : TimelineOnDisk(root, timelines);
 
         // After a restart, the WAL receiver begins at the start of a segment, before the replay position.
         var position = received is { } r && (replayed is not { } p || r > p) ? received : replayed;
@@ -178,6 +180,10 @@ internal static class ProbeQuery
                         + $"replayed {replayed}"),
         };
     }
+
+    private static int TimelineOnDisk(JsonElement root, LocalTimelines? timelines) => timelines is null
+        ? root.GetProperty("timeline").GetInt32()
+        : StandbySnapshot.FindTimeline(root.GetProperty("control"), timelines);
 
     private static ReplicationPeer ParseStandby(JsonElement row) => new(
         row.GetProperty("name").GetString()!,

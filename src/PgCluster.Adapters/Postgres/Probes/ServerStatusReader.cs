@@ -54,7 +54,7 @@ internal sealed class ServerStatusReader(
         {
             var json = await db.ScalarAsync(ProbeQuery.Sql, cancellationToken);
             _respondedPid = postmaster.Pid;
-            var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid), json!, cancellationToken);
+            var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid, server.Timelines), json!, cancellationToken);
             if (status.PendingSettings.Count > 0)
             {
                 status = ProbeQuery.WithPending(status, await db.AskIfAllowedAsync(ProbeQuery.PendingSql, cancellationToken));
@@ -120,7 +120,7 @@ internal sealed class ServerStatusReader(
             // A base backup carries its source's pg_control: it has never run, let alone crashed.
             var isFreshBackup = !control.IsClean && File.Exists(server.InData("backup_label"));
             var timeline = server.RoleOnDisk() == NodeRole.Primary
-                ? LocalWal.NewestTimeline(server.Options.DataDirectory, control.Timeline)
+                ? server.Timelines.FindNewest(new WalPosition(control.Timeline, control.CheckpointLsn))
                 : control.Timeline;
             return status with
             {

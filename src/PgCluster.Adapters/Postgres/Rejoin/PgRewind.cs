@@ -89,6 +89,8 @@ internal sealed class PgRewind(
         await RefuseIfStartedAsync(cancellationToken);
         var changed = !File.Exists(SavedControl) || !File.ReadAllBytes(ControlPath).AsSpan().SequenceEqual(File.ReadAllBytes(SavedControl));
         await (changed ? AdvanceSourceAsync(cancellationToken) : CutReceivedAsync(cancellationToken));
+        var source = await link.ReadAsync(cancellationToken);
+        new LocalTimelines(dataDirectory).RemoveAbandoned(source.History, owner);
         return changed;
     }
 

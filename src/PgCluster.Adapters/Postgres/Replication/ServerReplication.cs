@@ -34,6 +34,7 @@ internal sealed class ServerReplication(
             return;
         }
 
+        await RemoveForeignHistoriesAsync(cancellationToken);
         var conf = await settings.ReadAsync(cancellationToken);
         var values = UpstreamSettings.Where(name => conf.Get(name) is not null).ToDictionary(name => name, name => conf.Get(name)!);
         await restart.EnforceAsync(values, IsStrandedAsync, cancellationToken);
@@ -68,7 +69,8 @@ internal sealed class ServerReplication(
             {
                 var look = await StandbySnapshot.TakeAsync(connection, cancellationToken);
                 var state = (ProcessIdentity.Find(look.StartupPid), settings.ReadWriteTime());
-                var standby = await UpstreamDetachment.WaitAsync(connection, look, _detached == state, server.Time, cancellationToken)
+                var standby = await UpstreamDetachment.WaitAsync(
+                        connection, look, _detached == state, server.Timelines, server.Time, cancellationToken)
                     ?? throw server.Unavailable("could not be detached from its upstream server: it is no longer a standby");
                 _detached = standby.IsStalled ? default : state;
                 if (await unreplayed.FindEndAsync(connection, standby.Timeline, standby.ReplayedLsn, cancellationToken) is { } end)
@@ -170,6 +172,24 @@ internal sealed class ServerReplication(
         if (changed)
         {
             PostgresLog.Follows(server.Logger, server.Options.NodeName, upstream.Name, upstream.Host, upstream.Port);
+        }
+    }
+
+    /// <summary>The new upstream may have a timeline of the same number, whose history file the standby would not fetch.</summary>
+    private async Task RemoveForeignHistoriesAsync(CancellationToken cancellationToken)
+    {
+        if (!Lsn.TryParse(await db.AskIfRunningAsync("SELECT pg_last_wal_replay_lsn()::text", cancellationToken), out var replayed))
+        {
+            return;
+        }
+
+        try
+        {
+            server.Timelines.RemoveForeignHistories(await server.ReadControlAsync(cancellationToken), replayed);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw server.Unavailable("could not remove the history file of an abandoned timeline", e);
         }
     }
 

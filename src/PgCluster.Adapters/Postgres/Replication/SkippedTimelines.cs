@@ -29,20 +29,14 @@ internal sealed class SkippedTimelines(string dataDirectory, OsAccount? owner)
     }
 
     /// <summary>Before a start: removes the files that no real timeline follows. A standby cannot start with one as its latest.</summary>
-    internal void RemoveUnused() => RemoveNewest(IsSkipped);
-
-    /// <summary>Removes the latest history files, also real ones, as long as pg_wal has no segment of their timelines.</summary>
-    internal void RemoveUnreached() =>
-        RemoveNewest(name => !Directory.EnumerateFiles(_wal, Path.GetFileNameWithoutExtension(name) + new string('?', 16)).Any());
+    internal void RemoveUnused()
+    {
+        var names = Directory.Exists(_wal) ? Directory.GetFiles(_wal, "????????.history").Select(path => Path.GetFileName(path)) : [];
+        names.OrderDescending(StringComparer.Ordinal).TakeWhile(IsSkipped).ToList().ForEach(name => DurableFile.Delete(InWal(name)));
+    }
 
     internal bool IsSkipped(string name) =>
         name.EndsWith(".history", StringComparison.Ordinal) && DurableFile.ReadOrEmpty(InWal(name), owner) == Text;
-
-    private void RemoveNewest(Func<string, bool> isRemovable)
-    {
-        var names = Directory.Exists(_wal) ? Directory.GetFiles(_wal, "????????.history").Select(path => Path.GetFileName(path)) : [];
-        names.OrderDescending(StringComparer.Ordinal).TakeWhile(isRemovable).ToList().ForEach(name => DurableFile.Delete(InWal(name)));
-    }
 
     private string InWal(string name) => Path.Combine(_wal, name);
 }

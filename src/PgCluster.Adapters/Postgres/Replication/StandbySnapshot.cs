@@ -23,13 +23,19 @@ internal sealed record StandbySnapshot(
           'received', pg_last_wal_receive_lsn(), 'replayed', pg_last_wal_replay_lsn())::text
         """;
 
-    // The segment names show a new timeline earlier than pg_control and the minimum recovery point do. A standby fetches the history file
-    // before it streams a timeline. A segment without one is a rewind's leftover of an abandoned timeline, and would rank this standby
-    // above those with more WAL.
+    // An estimate from file names, for a server whose history files cannot be read. A leftover of an abandoned timeline can raise it.
     internal const string NewestTimeline = """
         SELECT greatest(c.timeline_id, m.min_recovery_end_timeline,
           (SELECT max(('x' || substr(s.name, 1, 8))::bit(32)::int) FROM pg_ls_waldir() s JOIN pg_ls_waldir() h ON h.name = substr(s.name, 1, 8) || '.history'
             WHERE s.name ~ '^[0-9A-F]{24}$'))
+        FROM pg_control_checkpoint() c, pg_control_recovery() m
+        """;
+
+    /// <summary>The checkpoint and the minimum recovery point, for <see cref="FindTimeline"/>.</summary>
+    internal const string ControlPositions = """
+        SELECT json_build_array(
+          json_build_object('timeline', c.timeline_id, 'lsn', c.checkpoint_lsn),
+          json_build_object('timeline', m.min_recovery_end_timeline, 'lsn', m.min_recovery_end_lsn))
         FROM pg_control_checkpoint() c, pg_control_recovery() m
         """;
 
@@ -56,8 +62,21 @@ internal sealed record StandbySnapshot(
     }
 
     /// <summary>The newest timeline of which this standby has received or replayed any WAL.</summary>
-    internal static async Task<int> ReadTimelineAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        int.Parse(
-            (await PostgresConnection.ScalarAsync(connection, $"SELECT ({NewestTimeline})::text", cancellationToken))!,
-            System.Globalization.CultureInfo.InvariantCulture);
+    internal static async Task<int> ReadTimelineAsync(
+        NpgsqlConnection connection, LocalTimelines timelines, CancellationToken cancellationToken)
+    {
+        var json = await PostgresConnection.ScalarAsync(connection, $"SELECT ({ControlPositions})::text", cancellationToken);
+        using var document = JsonDocument.Parse(json!);
+        return FindTimeline(document.RootElement, timelines);
+    }
+
+    /// <param name="positions">The answer to <see cref="ControlPositions"/>.</param>
+    internal static int FindTimeline(JsonElement positions, LocalTimelines timelines)
+    {
+        var reached = positions.EnumerateArray()
+            .Select(one => new WalPosition(one.GetProperty("timeline").GetInt32(), Lsn.Parse(one.GetProperty("lsn").GetString()!)));
+
+        // A server that has just left recovery has no minimum recovery point.
+        return timelines.FindNewest([.. reached.Where(position => position.Timeline > 0)]);
+    }
 }

@@ -40,7 +40,8 @@ internal sealed class UpstreamDetachment
     /// <summary>Call it when the configuration is written. Null when the server stopped being a standby meanwhile.</summary>
     /// <param name="hasReloaded">True if an earlier call has seen the startup process read this configuration.</param>
     internal static async Task<DetachedStandby?> WaitAsync(
-        NpgsqlConnection connection, StandbySnapshot first, bool hasReloaded, TimeProvider time, CancellationToken cancellationToken)
+        NpgsqlConnection connection, StandbySnapshot first, bool hasReloaded, LocalTimelines timelines, TimeProvider time,
+        CancellationToken cancellationToken)
     {
         // A startup process that is in restore_command reads its configuration before it asks for a WAL receiver, however late that is.
         if (Begin(connection, first, time) is not { } detachment
@@ -50,7 +51,7 @@ internal sealed class UpstreamDetachment
             return null;
         }
 
-        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken);
+        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, timelines, cancellationToken);
         return new DetachedStandby(Math.Max(timeline, first.ReceiverTimeline), detachment._look.Received, detachment._look.Replayed)
         {
             IsStalled = detachment._isStalled,

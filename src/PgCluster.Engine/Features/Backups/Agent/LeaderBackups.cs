@@ -34,6 +34,11 @@ internal sealed partial class LeaderBackups(NodeContext node)
             return;
         }
 
+        if (_last.Survey is { SystemIdentifier: { } system } archive && system == server.SystemIdentifier)
+        {
+            await new AbandonedTimeline(system, archive.NewestTimeline).RecordAsync(node.Store, server.Timeline, leading.Token);
+        }
+
         var isTaken = request is not null && _last.Survey?.Backups.Any(backup => backup.RequestId == request.Id) == true;
         if (!isTaken && (request?.Type ?? Due(status)) is { } type)
         {

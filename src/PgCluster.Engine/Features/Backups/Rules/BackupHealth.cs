@@ -55,7 +55,8 @@ internal static class BackupHealth
         foreach (var gap in status.Gaps ?? [])
         {
             yield return new("BackupWal", CheckStatus.Failed, gap,
-                "put a missing file back, or move a foreign one away; otherwise verify that a backup follows, "
+                "for the history file of another server, run Invoke-PgFailover to begin a later timeline, or move the file away; "
+                    + "put a missing file back; otherwise verify that a backup follows, "
                     + "and keep the earlier backups, which still restore the time before it");
         }
 

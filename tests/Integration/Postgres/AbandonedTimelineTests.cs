@@ -1,0 +1,125 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Cluster;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Postgres;
+
+/// <summary>pg02 was promoted manually and has archived the history file of timeline 2, while pg01 has continued on timeline 1.</summary>
+[Trait("Run", "all")]
+public sealed class AbandonedTimelineTests : IAsyncDisposable
+{
+    private const string History = "00000002.history";
+
+    private readonly StreamingLab _lab = new();
+
+    private static CancellationToken Token => StreamingLab.Token;
+
+    private TestArchive Archive => field ??= new TestArchive(_lab.Root);
+
+    public ValueTask DisposeAsync() => _lab.DisposeAsync();
+
+    [Fact]
+    public async Task A_rewind_leaves_no_file_of_the_abandoned_timeline()
+    {
+        await AbandonAsync("pg01", "pg02");
+
+        await _lab["pg02"].StandbySource.RewindAsync(_lab.Address("pg01"), keepCopy: false, Token);
+
+        Assert.Empty(Directory.GetFiles(WalOf("pg02"), "00000002*", SearchOption.AllDirectories));
+        await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
+        await _lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
+    }
+
+    [Fact]
+    public async Task A_standby_that_still_has_files_of_the_abandoned_timeline_reports_its_own_and_restarts()
+    {
+        await AbandonAsync("pg01", "pg02");
+        var leftovers = Directory.GetFiles(WalOf("pg02"), "00000002*").ToDictionary(file => file, File.ReadAllBytes);
+        await _lab["pg02"].StandbySource.RewindAsync(_lab.Address("pg01"), keepCopy: false, Token);
+        await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
+        await _lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
+        var content = await _lab.QueryAsync("pg01", StreamingLab.Content);
+        foreach (var (file, bytes) in leftovers)
+        {
+            await File.WriteAllBytesAsync(file, bytes, Token);
+            PostgresLab.Account?.Own(file);
+        }
+
+        var vote = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
+        var status = await _lab["pg02"].ProbeAsync(Token);
+        Assert.Equal((1, 1), (vote.Timeline, status.Timeline));
+        Assert.Equal(Ancestry.Behind, await CompareAfterAWriteAsync(status));
+
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
+        Assert.Equal(1, (await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token)).Node.History.Timeline);
+        await _lab["pg02"].Process.StartAsync(Token);
+        Assert.Equal(3, await _lab["pg02"].Replication.PromoteAsync(Token, leastTimeline: 3));
+        Assert.Equal(content, await _lab.QueryAsync("pg02", StreamingLab.Content));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Another_standby_streams_again_after_a_clean_restart(bool hasFetchedHistory)
+    {
+        await AbandonAsync("pg01", "pg02", "pg03");
+        await _lab["pg03"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
+        await _lab.CatchesUpAsync("pg03", "pg01", StreamingLab.Content);
+        await _lab["pg03"].Process.StopAsync(ShutdownMode.Fast, Token);
+        if (hasFetchedHistory)
+        {
+            CopyHistoryTo("pg03");
+        }
+
+        await _lab["pg03"].Process.StartAsync(Token);
+
+        await _lab.QueryAsync("pg01", "INSERT INTO t VALUES (4)");
+        await _lab.CatchesUpAsync("pg03", "pg01", StreamingLab.Content);
+    }
+
+    [Fact]
+    public async Task Another_standby_follows_a_new_primary_that_has_taken_the_same_timeline_number()
+    {
+        await AbandonAsync("pg01", "pg02", "pg03", "pg04");
+        await _lab.QueryAsync("pg01", "CHECKPOINT");
+        await _lab.CatchesUpAsync("pg03", "pg01", StreamingLab.Content);
+        await _lab.CatchesUpAsync("pg04", "pg01", StreamingLab.Content);
+        await _lab["pg04"].Replication.DetachFromUpstreamAsync(Token);
+        await _lab.CatchesUpAsync("pg03", "pg01", StreamingLab.Content);
+        CopyHistoryTo("pg04");
+        await _lab["pg01"].Process.KillAsync(Token);
+        Assert.Equal(2, await _lab["pg03"].Replication.PromoteAsync(Token));
+
+        await _lab["pg04"].Replication.FollowAsync(_lab.Address("pg03"), Token);
+
+        await _lab.QueryAsync("pg03", "INSERT INTO t VALUES (4)");
+        await _lab.CatchesUpAsync("pg04", "pg03", StreamingLab.Content);
+    }
+
+    private string WalOf(string node) => Path.Combine(_lab.Options(node).DataDirectory, "pg_wal");
+
+    private void CopyHistoryTo(string node)
+    {
+        var copy = Path.Combine(WalOf(node), History);
+        File.Copy(Path.Combine(Archive.Directory, History), copy);
+        PostgresLab.Account?.Own(copy);
+    }
+
+    private async Task<Ancestry> CompareAfterAWriteAsync(PostgresStatus standby)
+    {
+        await _lab.QueryAsync("pg01", "CREATE TABLE later ()");
+        return Lineage.Compare(standby, await _lab["pg01"].ProbeAsync(Token));
+    }
+
+    private async Task AbandonAsync(params string[] nodes)
+    {
+        await _lab.StartAsync($"archive_mode = on\narchive_command = '{Archive.Command}'", nodes);
+        await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT 1 AS id");
+        await _lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
+        await _lab.QueryAsync("pg02", "SELECT pg_promote()");
+        await _lab.QueryAsync("pg02", "INSERT INTO t VALUES (2)");
+        await Poll.UntilAsync("the history file is archived", () => Archive.Files.Contains(History));
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
+        await _lab.QueryAsync("pg01", "INSERT INTO t VALUES (3)");
+    }
+}
