@@ -1,5 +1,6 @@
 using System.Globalization;
 using Npgsql;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Features.Archive;
@@ -72,6 +73,7 @@ internal sealed class ServerArchive(
             }
         }
 
+        AsyncArchiver.EndAttempts(postmaster, [.. queue.Inherited().Where(file => !queue.IsQueued(file))]);
         if (actions.Exists(one => one.Action != RefusalAction.None))
         {
             // After a failure the archiver sleeps for a minute. Version 13 does not list it in pg_stat_activity, and the signal does

@@ -12,6 +12,28 @@ internal static class AsyncArchiver
     /// <summary>The environment variable in archive_command whose value is the data directory.</summary>
     internal const string Mark = "PGCLUSTER_ARCHIVE";
 
+    /// <summary>
+    /// Terminates the calls of archive-push for files that have left the queue. PostgreSQL tries a file three times without checking its
+    /// mark again. The background process pushes only marked files, so each such call would wait for archive-timeout, which is a minute.
+    /// The call fails either way, and the file stays in pg_wal.
+    /// </summary>
+    internal static void EndAttempts(ProcessIdentity postmaster, IReadOnlyList<string> setAside)
+    {
+        if (setAside.Count == 0)
+        {
+            return;
+        }
+
+        foreach (var process in ProcessTree.ChildrenTitled(postmaster.Pid, "archiver").SelectMany(ProcessTree.From))
+        {
+            var isPgBackRest = ProcessStat.Read(process.Pid)?.Command == "pgbackrest";
+            if (isPgBackRest && setAside.Any(file => ProcessTree.HasTitle(process.Pid, "pg_wal/" + file)))
+            {
+                process.Signal(UnixSignal.Terminate);
+            }
+        }
+    }
+
     /// <summary>Call it when the server is down. The workers finish the segments that they have begun.</summary>
     internal static void Stop(LocalPostgresOptions options)
     {
