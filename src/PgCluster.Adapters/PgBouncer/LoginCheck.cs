@@ -109,7 +109,7 @@ internal sealed partial class LoginCheck(
         // An administrator's pooler may use other passwords on purpose, with a forced user or for another server.
         var isGenerated = File.ReadLines(pooler.TemplateFile).FirstOrDefault() == ProductionTemplate.Heading;
         var (status, usersFile) = (isGenerated ? CheckStatus.Failed : CheckStatus.Warning, running.Setting("auth_file"));
-        var users = UserLine().Matches(usersFile.Length > 0 ? File.ReadAllText(usersFile) : "")
+        var users = UserLine().Matches(ReadUsers(usersFile))
             .ToLookup(line => HbaFile.Unquote(line.Groups[1].Value), line => HbaFile.Unquote(line.Groups[2].Value));
         LoginRole[] known = [.. server.Roles.Where(role => users.Contains(role.Name) || running.Setting("auth_user").Length > 0)];
         string[] stale =
@@ -128,6 +128,7 @@ internal sealed partial class LoginCheck(
         ];
         PreflightCheck?[] problems =
         [
+            known.Length == 0 && NeedsUserList(running, entries, own) ? OfUnknownRoles(server, users, usersFile) : null,
             stale.Length == 0 ? null : Result(status, $"has another password than the primary for {string.Join(", ", stale)}",
                 $"update {usersFile} and reload PgBouncer, {Follow}"),
             admitted.Length == 0 ? null : Result(status, $"admits logins from {string.Join(", ", admitted)} that the primary refuses",
@@ -135,6 +136,38 @@ internal sealed partial class LoginCheck(
         ];
         return problems.OfType<PreflightCheck>().DefaultIfEmpty(
             Result(CheckStatus.Passed, "has its own files, with no outdated SCRAM password and no address that the primary rejects"));
+    }
+
+    /// <summary>For a user list that has none of the primary's roles. One with other names may serve superusers or forced users.</summary>
+    private PreflightCheck? OfUnknownRoles(ServerLogins server, ILookup<string, string> users, string usersFile)
+    {
+        if (server.Roles.Count == 0)
+        {
+            return null;
+        }
+
+        var isEmpty = users.All(user => user.Key == PoolerDatabase.ConsoleName);
+        return Result(
+            isEmpty ? CheckStatus.Failed : CheckStatus.Warning,
+            $"refuses the logins of {server.Roles[0].Name} and all other roles of the applications, because its user list has none of them",
+            $"run Update-PgCluster; for a pooler that keeps its own files, add the roles to {usersFile} and reload PgBouncer, {Follow}");
+    }
+
+    private static bool NeedsUserList(PoolerSetup running, PoolerEntries entries, IEnumerable<HbaRule> rules) =>
+        !entries.HasAuthUser && rules.Select(rule => rule.Method).Append(running.Setting("auth_type")).All(
+            method => method is not ("any" or "pam" or "ldap"));
+
+    /// <summary>Without the file, PgBouncer has no users after its next start.</summary>
+    private static string ReadUsers(string file)
+    {
+        try
+        {
+            return file.Length > 0 ? File.ReadAllText(file) : "";
+        }
+        catch (FileNotFoundException)
+        {
+            return "";
+        }
     }
 
     private static bool Differs(string secret, LoginRole role) =>

@@ -24,6 +24,7 @@ internal sealed class PoolerEntries
         foreach (var entry in file?.Entries.Where(entry => entry.Section == "databases") ?? [])
         {
             _hosts[entry.Name] = entry.Parameter("host");
+            HasAuthUser |= entry.Parameter("auth_user") is not null;
             if (entry.Parameter("dbname") is { } database)
             {
                 _aliases[entry.Name] = database;
@@ -38,6 +39,9 @@ internal sealed class PoolerEntries
     public bool PausesSeparately => _hosts.Keys.Any(name => !FollowsPrimary(name)) && !HasWildcard;
 
     public bool HasWildcard => _hosts.GetValueOrDefault(Wildcard) == Markers.Address.Host;
+
+    /// <summary>True if an entry looks its roles up on the server.</summary>
+    public bool HasAuthUser { get; }
 
     public bool HasReaders => _hosts.ContainsValue(Markers.Reader!.Host);
 

@@ -103,6 +103,30 @@ public sealed class PathCheckTests(SettingsLab lab) : IClassFixture<SettingsLab>
         Assert.False(await LoginAttempt.IsAdmittedAsync(pooler.Port, new("127.9.9.9", "app", "app", UsesTls: false)));
     }
 
+    [Theory]
+    [InlineData("", CheckStatus.Failed)]
+    [InlineData(null, CheckStatus.Failed)]
+    [InlineData("\"other\" \"x\"\n", CheckStatus.Warning)]
+    public async Task A_pooler_whose_user_list_lacks_every_role_of_the_primary_does_not_pass(string? users, CheckStatus status)
+    {
+        var file = Path.Combine(lab.Info.Path, "userlist.txt");
+        File.Move(file, file + ".kept");
+        try
+        {
+            if (users is not null)
+            {
+                DurableFile.Write(file, users, UnixFileMode.UserRead, ClusterLab.Account);
+            }
+
+            Assert.Contains(await lab.Cluster.CheckAsync(Token), check => (check.Name, check.Status) == (LoginCheck.Name, status)
+                && check.Evidence.StartsWith("pooler pg01 refuses the logins of app", StringComparison.Ordinal));
+        }
+        finally
+        {
+            File.Move(file + ".kept", file, overwrite: true);
+        }
+    }
+
     [Fact]
     public async Task Trust_in_the_generated_rules_is_reported_and_can_be_replaced_through_the_settings_file()
     {
