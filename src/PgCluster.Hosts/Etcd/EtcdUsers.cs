@@ -12,6 +12,10 @@ internal sealed class EtcdUsers(EtcdAdministration etcd, string space, Cancellat
 
     private readonly List<(string User, Func<Task> Run)> _changes = [];
 
+    /// <summary>True if PgCluster has created users in this etcd before.</summary>
+    public async Task<bool> AreOursAsync() => (await CallAsync((auth, call) => auth.RoleListAsync(new(), call))).Roles
+        .Any(role => role.StartsWith(RolePrefix, StringComparison.Ordinal));
+
     /// <returns>The users that <see cref="ApplyAsync"/> creates, changes or deletes.</returns>
     public async Task<IReadOnlyList<string>> PlanAsync(IReadOnlyDictionary<string, CredentialRole> wanted)
     {

@@ -27,6 +27,12 @@ internal sealed class EtcdService(HostPlan plan)
     private string Wanted =>
         EtcdSettings.Complete(EtcdSettings.AreSet(Present) ? Present : EtcdSettings.Create(Host), plan.Order.RestrictsPeers);
 
+    public async Task<EtcdOwnership> FindOwnerAsync(CancellationToken cancellationToken)
+    {
+        var report = await plan.RunAsync(new("sh", ["-ec", EtcdSurvey.Script]), cancellationToken);
+        return new(Host, new(report));
+    }
+
     public void PlanFirstSettings()
     {
         if (!Host.RunsEtcd || EtcdSettings.AreSet(Present))
@@ -46,12 +52,14 @@ internal sealed class EtcdService(HostPlan plan)
                 Reason.InvalidConfiguration));
         }
 
+        var members = EtcdSettings.InitialCluster(Host.EtcdMembers);
+        var identity = plan.Order.EtcdToken ?? EtcdIdentity.OfManualSetup(Host.Config, DurableFile.ReadOrEmpty(etcd.CaFile, plan.Account));
         HostFile[] files =
         [
             .. plan.Order.Files.Count > 0
                 ? (HostFile[])[]
                 : [Copy(etcd.CaFile, "ca.pem"), Copy(etcd.CertFile, "host.pem"), Copy(etcd.KeyFile, "host.key")],
-            new(EtcdSettings.File, Wanted),
+            new(EtcdSettings.File, EtcdSettings.Forming(Wanted, members, identity)),
         ];
         plan.Add("etcd", $"write {string.Join(", ", files.Select(file => file.Path))}", async token =>
         {
@@ -68,7 +76,7 @@ internal sealed class EtcdService(HostPlan plan)
     public async Task PlanRetirementAsync(CancellationToken cancellationToken)
     {
         if (Host is { RunsEtcd: false, EtcdMembers.Count: > 0 } && EtcdSettings.AreOf(Host.Config.Name, Present)
-            && (await plan.Systemd.ShowAsync(Unit, cancellationToken)).IsEnabled)
+            && (await plan.Systemd.ShowAsync(Unit, cancellationToken)).IsEnabled && (await FindOwnerAsync(cancellationToken)).IsOurs)
         {
             plan.Add("etcd", "stop and disable etcd, which is no longer a member", async token =>
             {
@@ -80,23 +88,27 @@ internal sealed class EtcdService(HostPlan plan)
 
     public async Task PlanAsync(CancellationToken cancellationToken)
     {
-        if (plan.Order.Task == HostTask.RestartEtcd)
+        if (!Host.RunsEtcd)
         {
-            if (Host.RunsEtcd && !Loaded.AreCurrent(path => path == EtcdSettings.File ? Wanted : plan.Wanted(path)))
+            return;
+        }
+
+        if ((await FindOwnerAsync(cancellationToken)).Check() is { } foreign)
+        {
+            plan.Checks.Add(foreign);
+        }
+        else if (plan.Order.Task == HostTask.RestartEtcd)
+        {
+            if (!Loaded.AreCurrent(path => path == EtcdSettings.File ? Wanted : plan.Wanted(path)))
             {
                 plan.Add("etcd", "restart etcd with its new settings or CA", RestartAsync);
             }
-        }
-        else if (!EtcdSettings.AreOf(Host.Config.Name, Wanted))
-        {
-            plan.Checks.Add(new(MembersCheck, CheckStatus.Failed, $"{EtcdSettings.File} on {Host.Name} does not use {DataDirectory}",
-                "remove that etcd from the host, or change its members with etcdctl", Reason.ForeignServer));
         }
         else if (plan.Order.Task == HostTask.JoinEtcd)
         {
             plan.Add("etcd", "start etcd as a new member", JoinAsync);
         }
-        else if ((await HealthyAsync(cancellationToken)).Count == 0)
+        else if (plan.Order.IsNewCluster || (await HealthyAsync(cancellationToken)).Count == 0)
         {
             plan.Add("etcd", "restart etcd as the only member", RebuildAsync);
         }
@@ -121,17 +133,23 @@ internal sealed class EtcdService(HostPlan plan)
         await plan.Systemd.ChangeAsync(["stop", Unit], cancellationToken);
         await KeepDataAsync("mv", cancellationToken);
         var settings = EtcdSettings.Readdress(Wanted, Host);
-        await StartAsync(
-            EtcdSettings.WithInitialCluster(settings, plan.Order.InitialCluster, exists: !plan.Order.IsNewCluster), cancellationToken);
+        settings = plan.Order.IsNewCluster
+            ? EtcdSettings.Forming(settings, plan.Order.InitialCluster, plan.Order.EtcdToken!)
+            : EtcdSettings.Joining(settings, plan.Order.InitialCluster);
+        await StartAsync(settings, cancellationToken);
     }
 
+    /// <summary>
+    /// Without data, this forms a new etcd. With data, it continues the old one, with its identity and without its other members. Those
+    /// exit if they return and reach it. Beside an etcd with a new identity, they would keep a quorum of their own.
+    /// </summary>
     private async Task RebuildAsync(CancellationToken cancellationToken)
     {
         await plan.TryAsync(new("systemctl", ["stop", RebuildUnit]), cancellationToken);
         await plan.Systemd.ChangeAsync(["stop", Unit], cancellationToken);
-        await KeepDataAsync("cp -a", cancellationToken);
+        await KeepDataAsync(plan.Order.IsNewCluster ? "mv" : "cp -a", cancellationToken);
         var alone = EtcdSettings.InitialCluster(Host.EtcdMembers.Where(member => member.Key == Host.Name));
-        new HostFile(EtcdSettings.File, EtcdSettings.WithInitialCluster(Wanted, alone, exists: false)).Write();
+        new HostFile(EtcdSettings.File, EtcdSettings.Forming(Wanted, alone, EtcdIdentity.New(Host.Config.Name))).Write();
         await plan.RunAsync(
             new("systemd-run",
                 ["--collect", "--unit", RebuildUnit, "--uid=etcd", "-p", $"EnvironmentFile={EtcdSettings.File}", "etcd",
@@ -147,7 +165,7 @@ internal sealed class EtcdService(HostPlan plan)
         }
 
         // If this member loses its data later, it must not start an etcd of its own.
-        await StartAsync(EtcdSettings.WithInitialCluster(Wanted, alone, exists: true), cancellationToken);
+        await StartAsync(EtcdSettings.Joining(Wanted, alone), cancellationToken);
         await UntilHealthyAsync(cancellationToken);
     }
 

@@ -13,13 +13,16 @@ internal sealed class HostCleanup(HostPlan plan)
     private static readonly string[] DataSuffixes =
         [".before-*", ".discarded-wal-*", ".diverged-*", ".guard", ".pgbackrest", ".pgcluster-*", ".recovery.log"];
 
+    private EtcdOwnership _etcd = null!;
+
     private HostRoles Host => plan.Host;
 
-    private bool HasEtcd => EtcdSettings.AreOf(Host.Config.Name, DurableFile.ReadOrEmpty(EtcdSettings.File));
+    private bool HasEtcd => _etcd.IsOurs;
 
     public async Task PlanAsync(CancellationToken cancellationToken)
     {
         var uninstalls = plan.Order.Task == HostTask.Uninstall;
+        _etcd = await new EtcdService(plan).FindOwnerAsync(cancellationToken);
 
         // An edited data_directory must not cause the deletion of another server.
         var declared = Host.Node?.DataDirectory;
@@ -84,7 +87,8 @@ internal sealed class HostCleanup(HostPlan plan)
         }
 
         // A host that was never a member may have the certificates for a forced move.
-        if (HasEtcd || PemText.Read(DurableFile.ReadOrEmpty(EtcdSettings.MemberFiles + "pem"))?.Names[0] == EtcdSettings.MemberSubject)
+        var holder = PemText.Read(DurableFile.ReadOrEmpty(EtcdSettings.MemberFiles + "pem"))?.Names[0];
+        if (HasEtcd || (holder == EtcdSettings.MemberSubject && _etcd.Foreign is null))
         {
             Delete($"{EtcdSettings.Folder}/ca.pem", EtcdSettings.HostFiles + "*", EtcdSettings.MemberFiles + "*");
         }

@@ -8,7 +8,12 @@ internal sealed class HostServices(HostPlan plan)
 {
     private const string EnvironmentFile = HostTexts.Folder + "/environment";
 
+    /// <summary>True to neither configure nor start an etcd that is not ours.</summary>
+    public bool LeavesEtcd { get; init; }
+
     private HostRoles Host => plan.Host;
+
+    private IReadOnlyList<string> Units => LeavesEtcd ? [.. Host.Units.Except([HostRoles.EtcdUnit])] : Host.Units;
 
     public static IEnumerable<HostFile> DropIns(HostRoles host) => new[]
     {
@@ -32,13 +37,22 @@ internal sealed class HostServices(HostPlan plan)
         }
 
         var earlier = plan.Changes.Count;
-        new EtcdService(plan).PlanFirstSettings();
+        var dropIns = DropIns(Host);
+        if (LeavesEtcd)
+        {
+            dropIns = dropIns.Where(file => file.Path != EtcdService.DropIn.Path);
+        }
+        else
+        {
+            new EtcdService(plan).PlanFirstSettings();
+        }
+
         await (Host.Pooler is { } pooler ? new PoolerFiles(plan, pooler).PlanFirstAsync(cancellationToken) : Task.CompletedTask);
 
         // A host that has run a daemon keeps its log format.
-        var states = await Task.WhenAll(Host.Units.Select(unit => plan.Systemd.ShowAsync(unit, cancellationToken)));
+        var states = await Task.WhenAll(Units.Select(unit => plan.Systemd.ShowAsync(unit, cancellationToken)));
         var isNew = states[^1] is { IsEnabled: false, IsActive: false } && !File.Exists(EnvironmentFile);
-        plan.Write("units", DropIns(Host).Concat(isNew ? [new(EnvironmentFile, HostTexts.AgentEnvironment)] : []));
+        plan.Write("units", dropIns.Concat(isNew ? [new(EnvironmentFile, HostTexts.AgentEnvironment)] : []));
 
         if (Host.Node is { } node && (DebianCluster.Find(node.DataDirectory) ?? InheritedBy(node)) is { } debian)
         {
@@ -48,7 +62,7 @@ internal sealed class HostServices(HostPlan plan)
         if (!plan.Order.KeepsStopped
             && (plan.Changes.Count > earlier || plan.ChangesAddress || !states.All(state => state is { IsEnabled: true, IsActive: true })))
         {
-            plan.Add("services", $"enable and start {string.Join(", ", Host.Units)}", StartAsync);
+            plan.Add("services", $"enable and start {string.Join(", ", Units)}", StartAsync);
         }
     }
 
@@ -78,7 +92,7 @@ internal sealed class HostServices(HostPlan plan)
         }
 
         // Both commands also reload systemd's configuration.
-        await plan.Systemd.ChangeAsync(["unmask", .. Host.Units], cancellationToken);
-        await plan.Systemd.ChangeAsync(["enable", "--now", .. Host.Units], cancellationToken);
+        await plan.Systemd.ChangeAsync(["unmask", .. Units], cancellationToken);
+        await plan.Systemd.ChangeAsync(["enable", "--now", .. Units], cancellationToken);
     }
 }

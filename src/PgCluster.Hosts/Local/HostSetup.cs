@@ -5,7 +5,7 @@ namespace PgCluster.Hosts;
 
 /// <summary>
 /// <c>pgcluster host setup</c> on a host whose packages and files an administrator has installed. It never stops or reloads a service
-/// that it has configured before.
+/// that it has configured before, and it leaves an etcd alone that it has not configured.
 /// </summary>
 internal sealed class HostSetup(HostRoles host, bool followsLogins, string actor, TimeProvider time) : Operation(
     time, StepTimeout, "", actor)
@@ -14,16 +14,25 @@ internal sealed class HostSetup(HostRoles host, bool followsLogins, string actor
 
     public async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
-        var plan =
-            new HostPlan(host, new(HostTask.Configure, host.Name, null) { IsNewCluster = true, FollowsLogins = followsLogins }, Time);
-        plan.Checks.Add(CheckSystem());
+        var order = new HostOrder(HostTask.Configure, host.Name, null) { IsNewCluster = true, FollowsLogins = followsLogins };
+        var plan = new HostPlan(host, order, Time);
+        var foreign = host.RunsEtcd ? (await new EtcdService(plan).FindOwnerAsync(cancellationToken)).Check() : null;
+        plan.Checks.Add(CheckSystem(needsEtcd: host.RunsEtcd && foreign is null));
         if (!plan.IsRefused)
         {
+            if (foreign is not null)
+            {
+                plan.Checks.Add(foreign with
+                {
+                    Status = CheckStatus.Warning, Remedy = "the setup leaves that etcd as it is; make sure that it serves etcd.endpoints",
+                });
+            }
+
             var (etcd, tls) = (host.Config.Etcd, host.Config.Tls);
             plan.Checks.Add(HostValidation.Files(
                 plan,
                 [etcd.CaFile, etcd.CertFile, etcd.KeyFile, tls.CaFile, tls.CertFile, tls.KeyFile, host.Config.Postgres.PasswordFile]));
-            await new HostServices(plan).PlanAsync(cancellationToken);
+            await new HostServices(plan) { LeavesEtcd = foreign is not null }.PlanAsync(cancellationToken);
         }
 
         return CreatePlan(
@@ -46,13 +55,13 @@ internal sealed class HostSetup(HostRoles host, bool followsLogins, string actor
     // The host may have no etcd to record it in yet.
     protected override Task RecordAsync(OperationReport report) => Task.CompletedTask;
 
-    private PreflightCheck CheckSystem()
+    private PreflightCheck CheckSystem(bool needsEtcd)
     {
         (string Package, bool IsMissing)[] packages =
         [
             ("postgresql", OsAccount.Find("postgres") is null),
             ("pgbouncer", host.Pooler is not null && !File.Exists(PoolerFiles.Program)),
-            ("etcd-server", host.RunsEtcd && OsAccount.Find("etcd") is null),
+            ("etcd-server", needsEtcd && OsAccount.Find("etcd") is null),
             ("pgbackrest", host.Config.Backup.IsEnabled && !PgBackRest.IsInstalled),
         ];
         var missing = string.Join(' ', packages.Where(p => p.IsMissing).Select(p => p.Package));

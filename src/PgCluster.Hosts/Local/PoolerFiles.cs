@@ -16,6 +16,10 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
         && text.Split('\n').Select(line => line.Trim()).SkipWhile(line => line != "[databases]").Skip(1)
             .TakeWhile(line => !line.StartsWith('[')).Any(line => line is [not (';' or '#'), ..]);
 
+    /// <summary>True if PgBouncer's configuration was generated from a template that follows the server.</summary>
+    private bool HasFollowingConfig => Read(pooler.ConfigFile) is var text
+        && text.StartsWith(ProductionTemplate.Heading, StringComparison.Ordinal) && GeneratedTemplate.Follows(text, pooler);
+
     /// <summary>Creates the files of a pooler that has no template.</summary>
     public async Task PlanFirstAsync(CancellationToken cancellationToken)
     {
@@ -24,8 +28,8 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
             return;
         }
 
-        var model = plan.Order.Inherited.FirstOrDefault(file => file.Path == pooler.TemplateFile)?.Content;
-        var follows = model is null ? plan.Order.FollowsLogins : GeneratedTemplate.Follows(model, pooler);
+        var model = FindModel();
+        var follows = model is null ? plan.Order.FollowsLogins || HasFollowingConfig : GeneratedTemplate.Follows(model, pooler);
         plan.Checks.AddRange(CheckFirst(follows || model is not null));
         if (plan.IsRefused)
         {
@@ -33,6 +37,13 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
         }
 
         var version = await VersionAsync(cancellationToken);
+        if (model is null && HasFollowingConfig && File.Exists(ProductionTemplate.LoginsFile(pooler)))
+        {
+            // Only the template is lost, and the clients stay connected.
+            plan.Write("pooler", [Own(pooler.TemplateFile, ProductionTemplate.Text(Config, pooler, version))]);
+            return;
+        }
+
         HostFile[] files =
         [
             .. model is null ? FirstLogins(follows) : Inherited(),
@@ -51,8 +62,18 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
     {
         var text = Read(pooler.TemplateFile);
         var isGenerated = GeneratedTemplate.Matches(text, plan.Before) || GeneratedTemplate.Matches(text, plan.Host);
-        var follows = GeneratedTemplate.Follows(text, pooler)
-            || (isGenerated && plan.Order.FollowsLogins && await new PoolerConversion(plan, pooler).TryPlanAsync(cancellationToken));
+        var isDamaged = isGenerated && IsDamaged(path => File.Exists(path) ? Read(path) : null);
+        var follows = GeneratedTemplate.Follows(text, pooler);
+        if (!follows && isDamaged)
+        {
+            plan.Write("logins", FirstLogins(follows: true));
+            follows = true;
+        }
+        else if (!follows && isGenerated && plan.Order.FollowsLogins)
+        {
+            follows = await new PoolerConversion(plan, pooler).TryPlanAsync(cancellationToken);
+        }
+
         if (text.Length > 0 && !follows && plan.Order.FollowsLogins)
         {
             plan.Checks.Add(new("PoolerFollows", CheckStatus.Warning,
@@ -65,7 +86,7 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
             return null;
         }
 
-        var (version, hasReader) = (await VersionAsync(cancellationToken), GeneratedTemplate.HasReader(text));
+        var (version, hasReader) = (await VersionAsync(cancellationToken), isDamaged || GeneratedTemplate.HasReader(text));
         var template = Own(pooler.TemplateFile, ProductionTemplate.Text(Config, pooler, version, follows, hasReader));
         plan.Write("pooler", [template]);
         return template;
@@ -93,6 +114,19 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
         }
     }
 
+    /// <summary>The template of the host that a new one is modeled on; null if there is none to copy.</summary>
+    private string? FindModel()
+    {
+        var model = Find(pooler.TemplateFile);
+        var isDamaged = model is not null && GeneratedTemplate.Matches(model, ModelHost()) && IsDamaged(Find);
+        return isDamaged ? null : model;
+
+        string? Find(string path) => plan.Order.Inherited.FirstOrDefault(file => file.Path == path)?.Content;
+    }
+
+    private bool IsDamaged(Func<string, string?> read) => plan.Order.FollowsLogins && GeneratedTemplate.HasEmptyLogins(
+        read(ProductionTemplate.AuthFile(pooler)), read(ProductionTemplate.HbaFile(pooler)) ?? "", Config);
+
     private HostRoles ModelHost() => new(
         new ConfigDocument(plan.Order.Inherited.First(file => file.Path == HostTexts.ConfigFile).Content, HostTexts.ConfigFile).Config,
         plan.Order.Model);
@@ -103,12 +137,13 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
 
     private IEnumerable<HostFile> FirstLogins(bool follows)
     {
-        var users = ProductionTemplate.AuthFile(pooler);
+        var (users, rules) = (ProductionTemplate.AuthFile(pooler), ProductionTemplate.HbaFile(pooler));
+        var keepsRules = !plan.Order.IsNewCluster && Read(rules).Trim().Length > 0;
         return follows
             ? LoginFiles.Initial(Config, pooler).Contents.Select(file => Own(file.Path, file.Text))
             : [
                 Own(users, Read(users).Trim().Length > 0 ? Read(users) : string.Concat(ApplicationLogins())),
-                Own(ProductionTemplate.HbaFile(pooler), HostTexts.PoolerAccess(Config)),
+                Own(rules, keepsRules ? Read(rules) : HostTexts.PoolerAccess(Config)),
             ];
     }
 

@@ -46,10 +46,13 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
         _ = Pass(Fleet.Hosts.Select(host => host.Obstacle ?? HostChecks.Access(host.Survey)))
             && Pass(HostChecks.Distinct(Fleet.Hosts.Select(host => (host.Name, host.Survey.Address)), [ClusterBlueprint.Operator]))
             && (!request.Adopt || CheckServers()) && Declare(backup) && Pass(Fleet.Hosts.SelectMany(CheckHost)) && Pass(CheckRepository())
-            && Pass(AddressChecks.Run(Folder.Config, Nodes));
+            && Pass(AddressChecks.Run(Folder.Config, Nodes)) && Pass(HostFleet.CheckEtcd(Folder.Config, Fleet.Hosts).Select(WithRemedy));
         var kind = request.Adopt ? OperationKinds.AdoptHosts : OperationKinds.CreateHosts;
         return CreatePlan(new OperationPlan { Kind = kind, Cluster = request.Name, Checks = Checks }, AddSteps);
     }
+
+    private static PreflightCheck WithRemedy(PreflightCheck foreignEtcd) =>
+        foreignEtcd with { Remedy = "use hosts without another etcd, or set the cluster up by hand (Get-Help about_PgGuide_configure)" };
 
     private bool CheckServers() => Pass(RunningServerChecks.OneCluster(Nodes))
         && Pass(RunningServerChecks.Adoptable(Nodes.First(node => node.Servers[0].IsPrimary), request.Database, IsContinued));
@@ -165,9 +168,9 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest reques
         AddEach("files", $"copy the certificates to {HostTexts.Folder}", Fleet.Hosts, name => Fleet.Order(HostTask.Credentials, name));
         AddEach("access", $"create the superuser {ClusterBlueprint.AgentRole} and add pg_hba.conf entries for agents and poolers",
             request.Adopt ? Fleet.Nodes : [], name => WithPassword(HostTask.Adopt, name, ClusterBlueprint.AgentRole));
+        var identity = EtcdIdentity.OfCreation(request.Name, Fleet.Hosts.Select(host => host.Survey.Etcd.Settings));
         AddEach("services", "configure and start etcd, PgBouncer and the daemons", Fleet.Hosts,
-            name =>
-                Fleet.Order(HostTask.Configure, name) with { IsNewCluster = true, RestrictsPeers = true, FollowsLogins = !request.Adopt });
+            name => Fleet.Order(HostTask.Configure, name) with { IsNewCluster = true, RestrictsPeers = true, EtcdToken = identity });
 
         // A directory of version 0.2.0 does not list its readers, which would lose their access.
         AddUsers(enforces: Folder.Read(Folder.ReadersFile).Length > 0);

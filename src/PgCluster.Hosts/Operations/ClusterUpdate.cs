@@ -58,7 +58,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
         await DraftPassphraseAsync(cancellationToken);
         if (Pass(RepositoryChecks.Shared(Folder.Config.Backup, [.. Fleet.Nodes.Select(node => node.Survey)])))
         {
-            _previews = await Fleet.PreviewAsync(name => [.. UpdateOf(name), RestartOf(name)], cancellationToken);
+            _previews = await Fleet.PreviewAsync(name => [.. Fleet.UpdateOf(name), RestartOf(name)], cancellationToken);
             Pass(_previews.Values.SelectMany(results => results).SelectMany(result => result.Checks));
             Pass(_previews.Values.Any(results => results[^1].Changes.Count > 0) ? CheckEtcdRestart() : null);
         }
@@ -85,7 +85,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
             if (changes.Length > 0 || everyHost || DueCertificates.Contains(host.Name))
             {
                 Add("update", changes.Length > 0 ? changes : "copy the files, and reload the services", [host.Name],
-                    token => host.RunAsync(UpdateOf(host.Name), token));
+                    token => host.RunAsync(Fleet.UpdateOf(host.Name), token));
             }
         }
 
@@ -207,10 +207,6 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
         Pass(file is null
             && backup.PassphraseFile.Length > 0 ? null : RepositoryChecks.Passphrase(stanza, file is null ? "" : Folder.Read(file)));
     }
-
-    // The poolers of an adopted cluster admit networks that its servers may not.
-    private HostOrder[] UpdateOf(string name) =>
-        [.. Fleet.UpdateOf(name).Select(order => order with { FollowsLogins = Folder.Config.Postgres.User != ClusterBlueprint.AgentRole })];
 
     private HostOrder RestartOf(string name) => Fleet.Order(HostTask.RestartEtcd, name) with { RestrictsPeers = true };
 }

@@ -73,11 +73,29 @@ internal sealed class CredentialExport(HostRequest request, string name, Credent
             new("WellFormed", CheckStatus.Failed, evidence, remedy, Reason.InvalidArgument);
     }
 
-    private async Task<bool> CheckClusterAsync(CancellationToken token) => role == CredentialRole.Operator
-        ? Pass(await Fleet.AddAllAsync([], token)) && await ObserveAsync([], token) && await ValidateAsync(token)
-        : Store.ManagesUsers && await Store.AreRolesEnforcedAsync(token) ? await ObserveAsync([], token)
-        : Pass(new PreflightCheck(
-            "StoreRoles", CheckStatus.Failed, "etcd would not limit this certificate to its role", "run Update-PgCluster first"));
+    private async Task<bool> CheckClusterAsync(CancellationToken token)
+    {
+        if (role == CredentialRole.Operator)
+        {
+            return Pass(await Fleet.AddAllAsync([], token)) && await ObserveAsync([], token) && await ValidateAsync(token);
+        }
+
+        if (!Store.ManagesUsers || !await Store.AreRolesEnforcedAsync(token))
+        {
+            return Pass(new PreflightCheck(
+                "StoreRoles", CheckStatus.Failed, "etcd would not limit this certificate to its role", "run Update-PgCluster first"));
+        }
+
+        // The other roles need no ssh, so etcd itself must show whose it is.
+        if (!await Store.HasOurUsersAsync(token))
+        {
+            return Pass(new PreflightCheck(
+                EtcdOwnership.CheckName, CheckStatus.Failed, "PgCluster did not create the users of this etcd", EtcdOwnership.ManualRemedy,
+                Reason.ForeignServer));
+        }
+
+        return await ObserveAsync([], token);
+    }
 
     private async Task<string> ExportAsync(CancellationToken cancellationToken)
     {

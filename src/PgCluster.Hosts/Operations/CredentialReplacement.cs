@@ -23,7 +23,7 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         await (sources.Count > 0 ? RecoverDirectoryAsync(cancellationToken) : Task.CompletedTask);
-        if (Pass(FolderChecks.Layout(Folder)) && Pass(await Fleet.AddAllAsync([], cancellationToken))
+        if (Pass(FolderChecks.Layout(Folder)) && Pass(await Fleet.AddAllAsync([], cancellationToken)) && Pass(Fleet.CheckEtcdEvidence())
             && Pass(await CheckRollbackNodeAsync(cancellationToken)) && Pass([.. Check(), CheckEtcdRestart()]))
         {
             Fleet.SendsPasswords = false;
@@ -57,6 +57,8 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
             }
         }
 
+        // First, because the remedies of the later checks would have the operator adapt a cluster that cannot be managed.
+        Pass(HostFleet.CheckEtcd(Folder.Config, hosts));
         Pass(Fleet.Known(hosts[0].Name).Node is null ? FolderChecks.Failed($"{hosts[0].Name} is not a node", "name a node first") : null);
     }
 

@@ -148,6 +148,8 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
     private IEnumerable<PreflightCheck?> CheckHost() =>
     [
         .. HostChecks.Run(_host.Survey, Fleet.NeedsOf(_roles, Server.Version)), .. _departures.SelectMany(Consequences),
+        .. HostFleet.CheckEtcd(_roles.Config, [.. Fleet.Hosts, _host])
+            .Select(check => check with { Remedy = "use a host without another etcd" }),
         .. _predecessor?.Name == Name ? Consequences(Fleet.IsOurs(_host) ? _predecessor with { Host = _host } : _predecessor) : [],
         .. _roles.Node is null ? [] : HostChecks.Standby(_host.Survey, _model.Survey),
         .. _roles.Node is null ? [] : AddressChecks.OnNode(_roles.VirtualAddress, _host.Survey),
@@ -265,15 +267,17 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
 
     private async Task StartAsync(CancellationToken cancellationToken)
     {
-        var model = OtherNodes.LastOrDefault(other => Fleet.RolesOf(other.Name).Pooler is not null, _model);
-        var files = await model.ReadFilesAsync(cancellationToken);
+        var (model, files) = await ReadModelAsync(cancellationToken);
         var folder = _roles.Pooler?.ConfigFile[..(_roles.Pooler.ConfigFile.LastIndexOf('/') + 1)];
-        var order = Fleet.Order(HostTask.Configure, Name) with
+        var order = Fleet.Order(HostTask.Configure, Name);
+        order = order with
         {
             Model = model.Name,
             IsAdmitted = true,
             Directories = _roles.Node is null ? [] : Directories,
-            FollowsLogins = !files.Any(file => file.Path == _roles.Pooler?.TemplateFile),
+
+            // Without a pooler to copy, only the server knows the logins.
+            FollowsLogins = order.FollowsLogins || !HasTemplate(files),
 
             // A node's secrets must not even pass through another kind of host.
             Inherited = [.. files.Where(file => _roles.Node is not null || !file.IsSecret
@@ -281,4 +285,21 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
         };
         await _host.RunAsync([order], cancellationToken);
     }
+
+    /// <summary>Prefers a node that still has the template of its pooler.</summary>
+    private async Task<(ManagedHost Model, IReadOnlyList<FileCopy> Files)> ReadModelAsync(CancellationToken cancellationToken)
+    {
+        foreach (var other in OtherNodes.Reverse().Where(other => Fleet.RolesOf(other.Name).Pooler is not null))
+        {
+            var files = await other.ReadFilesAsync(cancellationToken);
+            if (_roles.Pooler is null || HasTemplate(files))
+            {
+                return (other, files);
+            }
+        }
+
+        return (_model, await _model.ReadFilesAsync(cancellationToken));
+    }
+
+    private bool HasTemplate(IEnumerable<FileCopy> files) => files.Any(file => file.Path == _roles.Pooler?.TemplateFile);
 }

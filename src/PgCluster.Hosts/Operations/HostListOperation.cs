@@ -38,6 +38,11 @@ internal abstract class HostListOperation(HostRequest request, TimeProvider time
         Pass(host.Obstacle is null ? (isActive ? Fleet.ObstacleOf(host) : null)
             : isActive || host.Survey.Unreachable is null ? host.Obstacle
             : null);
+        if (roles is { RunsEtcd: true } && Fleet.IsOurs(host))
+        {
+            Pass(host.EtcdIn(Folder.Config).Check());
+        }
+
         return new(host.Name, roles, Fleet.IsOurs(host) ? host : null);
     }
 
@@ -58,7 +63,7 @@ internal abstract class HostListOperation(HostRequest request, TimeProvider time
 
     /// <summary>etcd changes its members only while the remaining ones are healthy.</summary>
     protected async Task<bool> CheckStoreAsync(
-        IReadOnlyDictionary<string, Uri> wanted, string? rebuilt, CancellationToken cancellationToken) => Pass(
+        IReadOnlyDictionary<string, Uri> wanted, string? rebuilt, CancellationToken cancellationToken) => CheckNewMembers(wanted) && Pass(
     [
         .. EtcdPlacement.Check(wanted),
         .. (await Store.UnhealthyAsync(cancellationToken)).Intersect(wanted.Keys).Where(name => name != rebuilt)

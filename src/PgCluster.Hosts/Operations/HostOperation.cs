@@ -60,6 +60,7 @@ internal abstract class HostOperation : Operation
     /// <summary>Reads the running cluster, and checks that the directory lists its nodes.</summary>
     protected async Task<bool> ObserveAsync(IEnumerable<string> ignored, CancellationToken cancellationToken)
     {
+        Pass(Fleet.CheckEtcdEvidence());
         var running = (await Store.ReadMembershipAsync(cancellationToken)).Nodes.Select(node => node.Name)
             .Union((await Store.ListAsync(StoreKeys.Nodes, cancellationToken)).Where(name => Fleet.RolesOf(name).Node is null));
         Fleet.Suspended = (await Store.ListAsync(StoreKeys.Suspended, cancellationToken)).Contains("")
@@ -74,6 +75,10 @@ internal abstract class HostOperation : Operation
             : null);
         return Pass(FolderChecks.Membership(Folder.Config, [.. running], [.. ignored, .. Fleet.Excluded]));
     }
+
+    /// <summary>Checks that no host which is to become a member has a foreign etcd.</summary>
+    protected bool CheckNewMembers(IReadOnlyDictionary<string, Uri> members) =>
+        Pass(Fleet.Hosts.Where(host => members.ContainsKey(host.Name)).Select(host => host.EtcdIn(Folder.Config).Check()));
 
     /// <summary>Lets the hosts check the directory, and warns of the differences that the operation would apply besides its own.</summary>
     protected async Task<bool> ValidateAsync(CancellationToken cancellationToken)

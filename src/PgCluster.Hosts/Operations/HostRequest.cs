@@ -17,6 +17,7 @@ internal sealed record HostRequest(string Folder, IReadOnlyList<string> Packages
         Reason.InvalidArgument,
         "this command requires the cluster's CA keys; connect with the cluster.toml in the directory that New-PgCluster created")
     {
-        Remedy = "if that directory is lost, run Update-PgCluster -NewCredentials -Path DIRECTORY -FromHost HOST, and connect with it",
+        Remedy = "if that directory is lost, run Update-PgCluster -NewCredentials -Path DIRECTORY -FromHost HOST, and connect with it; "
+            + "maintain a cluster that was built or taken over by hand as in Get-Help about_PgGuide_configure",
     };
 }

@@ -114,7 +114,15 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
             Fleet.Nodes.Select(node => node.PreviewAsync([Fleet.Order(HostTask.ReadStoreCopy, node.Name)], cancellationToken)));
         _copy = results.Select(result => StoreCopy.FromJson(result[0].Files[0].Content))
             .Where(copy => copy?.Epoch == Folder.Config.Etcd.Epoch).MaxBy(copy => copy!.Revision);
-        _members = EtcdPlacement.At(Folder.Config, Site, Fleet.Hosts.Where(host => host.HasMemberCertificate).Select(host => host.Name));
+        var foreign = HostFleet.CheckEtcd(Folder.Config, Fleet.Hosts);
+        var usable = Fleet.Hosts.Where(host => host.HasMemberCertificate && host.EtcdIn(Folder.Config).Foreign is null);
+        _members = EtcdPlacement.At(Folder.Config, Site, usable.Select(host => host.Name));
+        if (_members.Count == 0 && !Pass(foreign))
+        {
+            return false;
+        }
+
+        Pass(foreign.Select(check => check with { Status = CheckStatus.Warning, Remedy = "the new etcd gets no member there" }));
         return _copy is null || _members.Count == 0
             ? Pass(new PreflightCheck("SiteLoss", CheckStatus.Failed,
                 $"no node of the site {Site} has {(_copy is null ? "a copy of etcd's keys" : "a valid certificate for a member of etcd")}",
@@ -140,6 +148,7 @@ internal sealed class SiteReplacement(HostRequest request, FailoverRequest failo
                 Fleet.Order(HostTask.JoinEtcd, name) with
                 {
                     InitialCluster = EtcdSettings.InitialCluster(_members), IsNewCluster = true, RestrictsPeers = true,
+                    EtcdToken = EtcdIdentity.OfForcedMove(Folder.Config, _copy!),
                 },
             ],
             cancellationToken)));

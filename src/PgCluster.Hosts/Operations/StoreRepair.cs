@@ -27,7 +27,7 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
     {
         _ = CheckDirectory() && Pass((await Fleet.AddAllAsync([], cancellationToken)).Select(WithRemedy))
             && Pass(await Task.WhenAll(Fleet.Excluded.Select(name => CheckLostAsync(Fleet.RolesOf(name), cancellationToken))))
-            && await ChooseAsync(cancellationToken) && await ValidateAsync(cancellationToken);
+            && await ChooseAsync(cancellationToken) && CheckNewMembers(_members) && await ValidateAsync(cancellationToken);
         return CreatePlan(OperationKinds.RepairStore, null, () =>
         {
             Add("rebuild", "restart etcd as its only member; a copy of its data stays", _seed is null ? [] : [_seed], RebuildAsync);
@@ -58,9 +58,10 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
             : new("HostLost", CheckStatus.Warning, $"etcd works again, and {primary.Name} is the primary", replace);
     }
 
-    private static PreflightCheck WithRemedy(PreflightCheck check) => check.Reason is Reason.HostUnreachable or Reason.ForeignServer
-        ? check with { Remedy = "start that host; if it is lost or empty, make sure that it stays so, and name it in -LostNode" }
-        : check;
+    private static PreflightCheck WithRemedy(PreflightCheck check) =>
+        check is { Reason: Reason.HostUnreachable or Reason.ForeignServer, Name: not EtcdOwnership.CheckName }
+            ? check with { Remedy = "start that host; if it is lost or empty, make sure that it stays so, and name it in -LostNode" }
+            : check;
 
     private async Task<PreflightCheck?> CheckLostAsync(HostRoles host, CancellationToken cancellationToken) =>
         await new HostProbe(Time).RespondsAsync(host, cancellationToken)
@@ -110,16 +111,21 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
             intact.Length > 0 ? $"etcd continues from the data of {_seed}, which may lack its last changes" : "etcd starts without data",
             "check the nodes, settings and suspensions afterwards");
 
-    private Task RebuildAsync(CancellationToken cancellationToken)
+    private async Task RebuildAsync(CancellationToken cancellationToken)
     {
-        // A repeated run must find the new member.
-        if (!Store.Members.ContainsKey(_seed!))
+        // A former member still has the keys and the identity of an earlier etcd. The directory names it only when those are gone, so
+        // that a repeated run does not continue from them.
+        var isNew = !Store.Members.ContainsKey(_seed!);
+        if (isNew)
         {
             Folder.Document = Folder.Document.WithEtcd(_members);
-            Folder.Save();
         }
 
         Folder.RenewCertificates();
-        return Store.StartAsync(Fleet.Order(HostTask.RebuildEtcd, _seed!), cancellationToken);
+        await Store.StartAsync(Fleet.Order(HostTask.RebuildEtcd, _seed!) with { IsNewCluster = isNew }, cancellationToken);
+        if (isNew)
+        {
+            Folder.Save();
+        }
     }
 }

@@ -22,14 +22,33 @@ internal static class EtcdSettings
 
     public const string HostFiles = Folder + "/host.";
 
-    private static IEnumerable<string> Defaults =>
-        NewClusterDefaults.Etcd.Select(option => $"ETCD_{option.Flag.Replace('-', '_').ToUpperInvariant()}={option.Value}");
+    // Every release has begun the first line with these words.
+    private const string Heading = "# Created by pgcluster host setup";
+
+    private const string TokenName = "ETCD_INITIAL_CLUSTER_TOKEN";
+
+    // The gateway passes HTTP requests on with the member's own certificate. PgCluster uses only gRPC.
+    private const string NoGateway = "ETCD_ENABLE_GRPC_GATEWAY=false";
+
+    private static IEnumerable<string> Defaults => NewClusterDefaults.Etcd
+        .Select(option => $"ETCD_{option.Flag.Replace('-', '_').ToUpperInvariant()}={option.Value}").Append(NoGateway);
 
     public static string DataDirectory(string cluster) => "/var/lib/etcd/" + cluster;
 
-    public static bool AreSet(string text) => Lines(text).Any(line => line.StartsWith("ETCD_", StringComparison.Ordinal));
+    /// <summary>The lines that give etcd an option. Debian's file has none.</summary>
+    public static IEnumerable<string> Assignments(string text) => Lines(text).Select(line => line.Trim()).Where(
+        line => line.StartsWith("ETCD_", StringComparison.Ordinal) || (NameOf(line) == "DAEMON_ARGS" && ValueOf(line).Length > 0));
 
-    public static bool AreOf(string cluster, string text) => Lines(text).Contains($"ETCD_DATA_DIR={DataDirectory(cluster)}");
+    public static bool AreSet(string text) => Assignments(text).Any();
+
+    /// <summary>True if PgCluster has written the settings for this cluster. An administrator may choose the same data directory.</summary>
+    public static bool AreOf(string cluster, string text)
+    {
+        var isGenerated = Lines(text).Any(line => line.StartsWith(Heading, StringComparison.Ordinal) || line == PeerRestriction);
+        return isGenerated && Find(text, "ETCD_DATA_DIR") == DataDirectory(cluster);
+    }
+
+    public static string? TokenOf(string text) => Find(text, TokenName);
 
     public static string InitialCluster(IEnumerable<KeyValuePair<string, Uri>> members) =>
         string.Join(',', members.Select(member => $"{member.Key}={EtcdPlacement.PeerUrl(member.Value)}"));
@@ -43,7 +62,7 @@ internal static class EtcdSettings
             ["CLIENT_CERT_AUTH=true", $"TRUSTED_CA_FILE={Folder}/ca.pem", $"CERT_FILE={HostFiles}pem", $"KEY_FILE={HostFiles}key"];
         return HostTexts.Lines(
         [
-            "# Created by pgcluster host setup, which keeps the settings that you add.",
+            Heading + ", which keeps the settings that you add.",
             $"ETCD_NAME={host.Name}",
             $"ETCD_DATA_DIR={DataDirectory(host.Config.Name)}",
             $"ETCD_INITIAL_CLUSTER={InitialCluster(host.EtcdMembers)}",
@@ -67,9 +86,8 @@ internal static class EtcdSettings
     /// <summary>Gives the settings this member's name and address. Further URLs of an administrator stay.</summary>
     public static string Readdress(string text, HostRoles host)
     {
-        var advertised = Lines(text).LastOrDefault(line => NameOf(line) == "ETCD_INITIAL_ADVERTISE_PEER_URLS")?.Split('=', 2)[^1];
-        var (old, own) = (Uri.TryCreate(advertised?.Trim('"', '\'', ' '), UriKind.Absolute, out var url) ? url.Host : null,
-            host.EtcdMembers[host.Name].Host);
+        var old = Uri.TryCreate(Find(text, "ETCD_INITIAL_ADVERTISE_PEER_URLS"), UriKind.Absolute, out var url) ? url.Host : null;
+        var own = host.EtcdMembers[host.Name].Host;
         return HostTexts.Lines([.. Lines(text).Select(line => NameOf(line) switch
         {
             "ETCD_NAME" => $"ETCD_NAME={host.Name}",
@@ -78,12 +96,22 @@ internal static class EtcdSettings
         })]);
     }
 
-    /// <summary>Sets the options that etcd reads when it starts without data.</summary>
-    public static string WithInitialCluster(string text, string members, bool exists)
-    {
-        string[] settings = [$"ETCD_INITIAL_CLUSTER={members}", $"ETCD_INITIAL_CLUSTER_STATE={(exists ? "existing" : "new")}"];
-        return HostTexts.Lines([.. Lines(text).Where(line => !settings.Select(NameOf).Contains(NameOf(line))), .. settings]);
-    }
+    /// <summary>The settings of a member that forms a new etcd with the others if it starts without data.</summary>
+    /// <param name="token">See <see cref="EtcdIdentity"/>.</param>
+    public static string Forming(string text, string members, string token) =>
+        With(text, $"ETCD_INITIAL_CLUSTER={members}", "ETCD_INITIAL_CLUSTER_STATE=new", $"{TokenName}={token}");
+
+    /// <summary>The settings of a member that takes its identity from the others if it starts without data.</summary>
+    public static string Joining(string text, string members) =>
+        With(text, $"ETCD_INITIAL_CLUSTER={members}", "ETCD_INITIAL_CLUSTER_STATE=existing");
+
+    private static string With(string text, params string[] settings) =>
+        HostTexts.Lines([.. Lines(text).Where(line => !settings.Select(NameOf).Contains(NameOf(line))), .. settings]);
+
+    private static string? Find(string text, string name) =>
+        Lines(text).Where(line => NameOf(line) == name).Select(ValueOf).LastOrDefault();
+
+    private static string ValueOf(string line) => line.Split('=', 2)[^1].Trim('"', '\'', ' ');
 
     private static string[] Lines(string text) => text.ReplaceLineEndings("\n").TrimEnd('\n').Split('\n');
 

@@ -19,6 +19,16 @@ internal static class GeneratedTemplate
             .SetEquals(
                 Comparable(ProductionTemplate.Text(host.Config, pooler, version, Follows(text, pooler), HasReader(text)), host.Config)));
 
+    /// <summary>
+    /// True for generated rules beside an empty user list. In a cluster whose poolers follow the server, Repair-PgCluster of version 0.4.0
+    /// wrote these for a pooler that had lost its template. They admit no client, and stay when that pooler follows the server again.
+    /// </summary>
+    /// <param name="users">The content of the user list; null if it does not exist.</param>
+    public static bool HasEmptyLogins(string? users, string rules, ClusterConfig config) =>
+        users is not null && Settings(users).Count == 0 && Settings(rules).Count > 0
+        && Settings(rules).Where(rule => !rule.StartsWith("local ", StringComparison.Ordinal)).ToHashSet()
+            .SetEquals(Settings(HostTexts.PoolerAccess(config)));
+
     public static HashSet<string> Settings(string text) =>
         [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => line is [not (';' or '#'), ..])];
 

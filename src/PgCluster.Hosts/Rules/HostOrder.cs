@@ -18,7 +18,7 @@ internal sealed record HostOrder(HostTask Task, string Name, string? Config)
     /// <summary>The directories that a new node needs for its base backup.</summary>
     public IReadOnlyList<string> Directories { get; init; } = [];
 
-    /// <summary>For <see cref="HostTask.JoinEtcd"/>, true if all members start without data.</summary>
+    /// <summary>For an order that starts etcd, true if all members start without data.</summary>
     public bool IsNewCluster { get; init; }
 
     /// <summary>True if the other hosts have admitted the host at the address in <see cref="Config"/>, which may be a new one.</summary>
@@ -37,6 +37,9 @@ internal sealed record HostOrder(HostTask Task, string Name, string? Config)
     public bool IsUrgent { get; init; }
 
     public string InitialCluster { get; init; } = "";
+
+    /// <summary>The <see cref="EtcdIdentity"/> that a workstation has chosen for the members of a new etcd.</summary>
+    public string? EtcdToken { get; init; }
 
     /// <summary>The major version that a node must be able to run. Its data may have another one.</summary>
     public int? PostgresVersion { get; init; }

@@ -9,8 +9,7 @@ namespace PgCluster.Hosts;
 /// <param name="askedAt">The workstation's time when the survey began.</param>
 internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset askedAt)
 {
-    private readonly ILookup<string, string> _values = report.Split('\n').Select(line => line.TrimEnd('\r').Split('=', 2))
-        .Where(pair => pair is [_, [_, ..]]).ToLookup(pair => pair[0], pair => pair[1], StringComparer.Ordinal);
+    private readonly ILookup<string, string> _values = Parse(report);
 
     public SshTarget Target => target with { Name = Name };
 
@@ -97,6 +96,8 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     /// <summary>The program of virtual_address.callback, if the host cannot run it.</summary>
     public string? MissingCallback => Value("missing_callback");
 
+    public EtcdSurvey Etcd { get; } = new(report);
+
     public bool RestrictsEtcdPeers => Value("peers") is not null;
 
     /// <summary>The content of a certificate file below /etc/pgcluster, such as tls/ca.pem; empty when it does not exist.</summary>
@@ -122,6 +123,9 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     /// <summary>The upstream version of a package in the host's repositories; null when they lack it.</summary>
     public Version? Offered(string package) => _values["offer"].Select(offer => offer.Split(' ')).Where(words => words[0] == package)
         .Select(words => AptOutput.UpstreamOf(words[^1])).Max();
+
+    public static ILookup<string, string> Parse(string lines) => lines.Split('\n').Select(line => line.TrimEnd('\r').Split('=', 2))
+        .Where(pair => pair is [_, [_, ..]]).ToLookup(pair => pair[0], pair => pair[1], StringComparer.Ordinal);
 
     private string? Value(string key) => _values[key].FirstOrDefault();
 

@@ -78,11 +78,38 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
         var targets = folder.Hosts.ExceptBy([.. except, .. Excluded], host => host.Name).Select(folder.TargetOf).ToList();
         var hosts = await Task.WhenAll(targets.Select(target => SurveyAsync(target, cancellationToken)));
         Hosts.AddRange(hosts.OrderBy(host => host.Survey.Servers.Any(server => server.IsPrimary)));
-        return hosts.Length == 0
-            ? throw new PgClusterException(Reason.InvalidArgument, "no host is left to work on; exclude fewer hosts")
-            : hosts.Select(ObstacleOf).OfType<PreflightCheck>().ToList() is [_, ..] obstacles ? obstacles
-            : Nodes.GroupBy(node => RolesOf(node.Name).Site, node => node.Survey)
-                .SelectMany(site => AddressChecks.Run(folder.Config.AtSite(site.Key), [.. site]));
+        if (hosts.Length == 0)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "no host is left to work on; exclude fewer hosts");
+        }
+
+        PreflightCheck[] obstacles = [.. hosts.Select(ObstacleOf).OfType<PreflightCheck>(), .. CheckEtcd(folder.Config, hosts)];
+        if (obstacles.Length > 0)
+        {
+            return obstacles;
+        }
+
+        return Nodes.GroupBy(node => RolesOf(node.Name).Site, node => node.Survey)
+            .SelectMany(site => AddressChecks.Run(folder.Config.AtSite(site.Key), [.. site]));
+    }
+
+    /// <summary>Refuses the hosts that have a foreign etcd where this configuration puts a member or its certificates.</summary>
+    public static IEnumerable<PreflightCheck> CheckEtcd(ClusterConfig config, IEnumerable<ManagedHost> hosts) => hosts
+        .Where(host => new HostRoles(config, host.Name).NeedsEtcd).Select(host => host.EtcdIn(config).Check()).OfType<PreflightCheck>();
+
+    /// <summary>Refuses to administer an etcd if no host shows that it is ours. A host that is added or removed is checked apart.</summary>
+    public PreflightCheck? CheckEtcdEvidence()
+    {
+        var members = EtcdPlacement.Current(folder.Config).Keys.ToList();
+        var unproven = Hosts.Where(host => !host.EtcdIn(folder.Config).IsOurs).Select(host => host.Name).Union(Excluded);
+        if (members.Count == 0 || members.Except(unproven).Any())
+        {
+            return null;
+        }
+
+        return new(EtcdOwnership.CheckName, CheckStatus.Failed,
+            $"no host shows that PgCluster set up the etcd on {string.Join(", ", members)}",
+            $"if it did, exclude fewer hosts or run Repair-PgCluster; otherwise {EtcdOwnership.ManualRemedy}", Reason.ForeignServer);
     }
 
     /// <summary>True if the host has this cluster's CA, and a certificate with its name.</summary>
@@ -100,6 +127,9 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
         Needs = Needs ?? DatabaseNeeds.None,
         Revisions = folder.Revisions.All,
         KeepsStopped = Suspended.Contains(name),
+
+        // The poolers of an adopted cluster admit networks that its servers may not.
+        FollowsLogins = folder.Config.Postgres.User != ClusterBlueprint.AgentRole,
         RestrictsPeers = Hosts.Exists(host => host.Survey.RestrictsEtcdPeers),
         Files = task switch
         {

@@ -44,9 +44,7 @@ internal static class HostScripts
         echo "memory=$(cat /sys/fs/cgroup/memory.max 2>/dev/null)"
         getent passwd | cut -d: -f1,3 | sed 's/^/user=/'
 
-        for port in $(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "0A" { sub(/.*:/, "", $2); print $2 }'); do
-            echo "port=$((0x$port))"
-        done
+        {{EtcdSurvey.Script}}
         for path in {{string.Join(' ', paths.Select(Quote))}}; do
             [ -z "$(ls -A "$path" 2>/dev/null | grep -vx lost+found)" ] || echo "used=$path"
         done

@@ -39,6 +39,8 @@ internal sealed class ManagedHost(HostSurvey survey, PackageFile? package, TimeP
 
     public bool HasMemberCertificate => PemText.Read(survey.Pem("../etcd/member.pem"))?.ExpiresAt > time.GetUtcNow();
 
+    public EtcdOwnership EtcdIn(ClusterConfig config) => new(new(config, Name), survey.Etcd);
+
     public bool HasExpired(params string[] files) => files.Any(file => PemText.Read(survey.Pem(file))?.ExpiresAt < time.GetUtcNow());
 
     public async Task InstallPackageAsync(CancellationToken cancellationToken)

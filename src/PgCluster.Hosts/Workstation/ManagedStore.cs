@@ -55,6 +55,13 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
     public Task StartAsync(HostOrder order, CancellationToken cancellationToken) => fleet[order.Name].RunAsync(
         [fleet.Order(HostTask.Install, order.Name), fleet.Order(HostTask.Credentials, order.Name), order], cancellationToken);
 
+    /// <inheritdoc cref="EtcdUsers.AreOursAsync"/>
+    public async Task<bool> HasOurUsersAsync(CancellationToken cancellationToken)
+    {
+        using var etcd = Open();
+        return await new EtcdUsers(etcd, folder.Config.Etcd.Namespace, cancellationToken).AreOursAsync();
+    }
+
     /// <summary>The users whose role is not the declared one.</summary>
     public async Task<IReadOnlyList<string>> OutdatedUsersAsync(CancellationToken cancellationToken)
     {

@@ -20,7 +20,10 @@ public sealed class HostRuleTests
     {
         var text = EtcdSettings.Complete("# ours\nETCD_AUTO_COMPACTION_RETENTION=5h", restrictsPeers: true);
 
-        Assert.Equal($"# ours\nETCD_AUTO_COMPACTION_RETENTION=5h\nETCD_PRE_VOTE=true\n{EtcdSettings.PeerRestriction}\n", text);
+        Assert.Equal(
+            "# ours\nETCD_AUTO_COMPACTION_RETENTION=5h\nETCD_PRE_VOTE=true\nETCD_ENABLE_GRPC_GATEWAY=false\n"
+                + $"{EtcdSettings.PeerRestriction}\n",
+            text);
         Assert.Equal(text, EtcdSettings.Complete(text, restrictsPeers: false));
     }
 
@@ -107,6 +110,34 @@ public sealed class HostRuleTests
         var host = new HostRoles(Documents.Of(3).Config, "pg1");
 
         Assert.Equal(isGenerated, GeneratedTemplate.Matches(ProductionTemplate.Text(host.Config, host.Pooler!, "1.24.1") + added, host));
+    }
+
+    [Theory]
+    [InlineData("postgres", true)]
+    [InlineData(ClusterBlueprint.AgentRole, false)]
+    public void Every_command_lets_the_poolers_follow_the_server_unless_it_was_adopted(string user, bool follows)
+    {
+        var path = Path.Combine(Path.GetTempPath(), Guid.NewGuid().ToString("N"));
+        var folder = new ClusterFolder(path, TimeProvider.System) { Document = Documents.Of(3).Set("postgres", "user", $"'{user}'") };
+
+        var orders = new HostFleet(folder, new(path, [], "", ""), TimeProvider.System).UpdateOf("pg1");
+
+        Assert.Equal(follows, orders.Single(order => order.Task == HostTask.Configure).FollowsLogins);
+    }
+
+    [Theory]
+    [InlineData("", "", true)]
+    [InlineData("", "local all all scram-sha-256\n", true)]
+    [InlineData("", "host all all 10.0.0.7/32 reject\n", false)]
+    [InlineData("\"app\" \"secret\"\n", "", false)]
+    [InlineData(null, "", false)]
+    [InlineData("", null, false)]
+    public void Only_generated_rules_beside_an_empty_user_list_show_a_damaged_pooler(string? users, string? addedRule, bool isDamaged)
+    {
+        var config = Documents.Of(3).Config;
+        var rules = addedRule is null ? "" : HostTexts.PoolerAccess(config) + addedRule;
+
+        Assert.Equal(isDamaged, GeneratedTemplate.HasEmptyLogins(users, rules, config));
     }
 
     [Fact]

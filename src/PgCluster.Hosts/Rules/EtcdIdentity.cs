@@ -1,0 +1,51 @@
+using System.Security.Cryptography;
+using System.Text;
+using PgCluster.Engine.Features.Sites;
+
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// The token of a new etcd. etcd derives the ids of the cluster and of its first members from their addresses and this token. With the ids
+/// of an earlier etcd at the same addresses, a member would join that etcd, or exit because that etcd has removed it.
+/// </summary>
+internal static class EtcdIdentity
+{
+    private const int Length = 16;
+
+    /// <summary>What etcd uses without a token, as did version 0.4.0.</summary>
+    private const string DefaultToken = "etcd-cluster";
+
+    public static string New(string cluster) => $"{cluster}-{RandomNumberGenerator.GetHexString(Length, lowercase: true)}";
+
+    /// <summary>A repeated creation continues the etcd that some hosts already have.</summary>
+    /// <param name="settings">The content of /etc/default/etcd on each host.</param>
+    public static string OfCreation(string cluster, IEnumerable<string> settings)
+    {
+        var earlier = settings.FirstOrDefault(text => EtcdSettings.AreOf(cluster, text));
+        if (earlier is null)
+        {
+            return New(cluster);
+        }
+
+        return EtcdSettings.TokenOf(earlier) ?? DefaultToken;
+    }
+
+    /// <summary>The hosts of a manual setup do not talk to each other, and must derive the same token from their files.</summary>
+    /// <param name="authorities">The content of etcd.ca_file.</param>
+    public static string OfManualSetup(ClusterConfig config, string authorities)
+    {
+        var certificates = PemText.Split(authorities).Select(pem => pem.Split("-----END")[0].ReplaceLineEndings(""));
+        return Derive(config, string.Concat(certificates.Distinct().Order(StringComparer.Ordinal)));
+    }
+
+    /// <summary>A repeated move finds the same copy. Another cluster of that name reaches the same epoch, but has another copy.</summary>
+    /// <param name="config">It has the new epoch.</param>
+    public static string OfForcedMove(ClusterConfig config, StoreCopy copy) =>
+        Derive(config, Invariant($"{copy.Revision} {copy.At.UtcTicks}"));
+
+    private static string Derive(ClusterConfig config, string source)
+    {
+        var digest = SHA256.HashData(Encoding.UTF8.GetBytes(Invariant($"{config.Etcd.Epoch} {source}")));
+        return $"{config.Name}-{Convert.ToHexStringLower(digest)[..Length]}";
+    }
+}

@@ -1,0 +1,72 @@
+using System.Globalization;
+using System.Text;
+
+namespace PgCluster.Hosts;
+
+/// <summary>What a host shows of any etcd, running or stopped.</summary>
+/// <param name="report">The output of <see cref="Script"/>.</param>
+internal sealed class EtcdSurvey(string report)
+{
+    /// <summary>The data directory of the etcd that Debian's package starts.</summary>
+    public const string DefaultData = "/var/lib/etcd/default";
+
+    // etcd stores each key under its revision: eight bytes, an underscore, and eight more. A stopped etcd cannot be asked for its keys.
+    public const string Script = $$"""
+        for port in $(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "0A" { sub(/.*:/, "", $2); print $2 }'); do
+            echo "port=$((0x$port))"
+        done
+        echo "etcd_settings=$(base64 --wrap=0 {{EtcdSettings.File}} 2>/dev/null)"
+        systemctl show --property=ExecStart,Environment,EnvironmentFiles {{HostRoles.EtcdUnit}} 2>/dev/null | sed 's/^/etcd_unit=/'
+        [ ! -f /etc/systemd/system/{{HostRoles.EtcdUnit}}.d/pgcluster-host.conf ] || echo etcd_drop_in=yes
+        for name in $(grep -lsx etcd /proc/[0-9]*/comm); do
+            if grep -Eqs '/(pgcluster-rebuild-)?etcd\.service( |$)' "${name%comm}cgroup"; then
+                echo etcd_running=yes
+            elif [ -e "$name" ]; then
+                echo "etcd_process=$(echo "$name" | cut -d/ -f3)"
+            fi
+        done
+        find /etc/systemd/system /lib/systemd/system/ -maxdepth 1 -type f -name '*.service' ! -name {{HostRoles.EtcdUnit}} \
+            -exec grep -lE '^ExecStart=(([^ ]*/)?|.*bin/)etcd([^[:alnum:]_./-]|$)' {} + 2>/dev/null | sed 's|.*/|etcd_other_unit=|'
+        for file in /etc/etcd/*.conf /etc/etcd/*.env /etc/etcd/*.y*ml /etc/etcd.conf /etc/etcd.env /etc/etcd.y*ml; do
+            [ ! -f "$file" ] || echo "etcd_file=$file"
+        done
+        for log in /var/lib/etcd*/member/wal /var/lib/etcd*/*/member/wal; do
+            [ ! -d "$log" ] || echo "etcd_data=${log%/member/wal}"
+        done
+        ! LC_ALL=C grep -qsaP '\x00{4}[\x00-\xff]{4}_\x00{8}' {{DefaultData}}/member/snap/db || echo etcd_default_keys=yes
+
+        """;
+
+    private readonly ILookup<string, string> _values = HostSurvey.Parse(report);
+
+    /// <summary>The content of /etc/default/etcd.</summary>
+    public string Settings => Encoding.UTF8.GetString(Convert.FromBase64String(_values["etcd_settings"].FirstOrDefault("")));
+
+    /// <summary>The command and the variables of etcd.service, as systemctl shows them.</summary>
+    public string Unit => string.Join('\n', _values["etcd_unit"]);
+
+    /// <summary>False if etcd.service is masked or not installed.</summary>
+    public bool HasUnit => _values["etcd_unit"].Any(line => line.StartsWith("ExecStart={", StringComparison.Ordinal));
+
+    /// <summary>The files from which etcd.service reads variables.</summary>
+    public IEnumerable<string> UnitFiles => _values["etcd_unit"].Select(line => line.Split('=', ' '))
+        .Where(words => words is ["EnvironmentFiles", [_, ..], ..]).Select(words => words[1]);
+
+    public bool IsUnitRunning => _values.Contains("etcd_running");
+
+    public bool HasDropIn => _values.Contains("etcd_drop_in");
+
+    /// <summary>The ids of the processes of etcd outside etcd.service.</summary>
+    public IEnumerable<string> OtherProcesses => _values["etcd_process"];
+
+    public IEnumerable<string> OtherUnits => _values["etcd_other_unit"];
+
+    public IEnumerable<string> ConfigFiles => _values["etcd_file"];
+
+    public IEnumerable<string> DataDirectories => _values["etcd_data"];
+
+    /// <summary>True if a client has ever written to the etcd in <see cref="DefaultData"/>.</summary>
+    public bool HasDefaultKeys => _values.Contains("etcd_default_keys");
+
+    public bool IsListening(int port) => _values["port"].Contains(port.ToString(CultureInfo.InvariantCulture));
+}
