@@ -5,7 +5,7 @@ namespace PgCluster.Build;
 /// <summary>What the jobs of a run need: the packed module, the agent, host images and earlier releases.</summary>
 sealed class TestEquipment(Repository repository, TestSelection selection, TextWriter log)
 {
-    const string PreviousRelease = "16071dfe";
+    const string PreviousRelease = "2728c652";
     const string Hosts = "tests/Pester/Hosts";
 
     // Each script keeps its result outside the checkout. The tests call it again to find that result.
@@ -20,8 +20,10 @@ sealed class TestEquipment(Repository repository, TestSelection selection, TextW
         ("build/released.sh agent ea5a2a7", ["Upgrade"], true),
         ("build/released.sh agent d8fa9a2", ["Upgrade"], true),
         ("build/released.sh agent e5e80ba9", ["Upgrade"], true),
+        ("build/released.sh agent 16071dfe", ["Upgrade"], true),
         ("build/released.sh package d8fa9a2", ["ExistingHosts"], true),
         ("build/released.sh module e5e80ba9", ["HostUpgrade"], true),
+        ("build/released.sh module 16071dfe", ["HostUpgrade"], true),
     ];
 
     readonly ConcurrentDictionary<string, string> _variables = [];

@@ -61,10 +61,10 @@ Describe 'A cluster that New-PgCluster of version 0.2.0 created' -Tag Cluster, S
     }
 }
 
-Describe 'A cluster that New-PgCluster of version 0.3.0 created' -Tag Cluster -Skip:(-not $possible) {
+Describe 'A cluster that New-PgCluster of version 0.3.0 created' -Tag Cluster, Soak -Skip:(-not $possible) {
     BeforeAll {
         $env:PREVIOUS_MODULE = Get-Release module 16071dfe
-        $seen = Invoke-Scenario PreviousCluster
+        $seen = Invoke-Scenario EarlyCluster
     }
 
     It 'is upgraded without an error of a client, and still serves the old module' { Assert-Upgraded }
@@ -81,5 +81,62 @@ Describe 'A cluster that New-PgCluster of version 0.3.0 created' -Tag Cluster -S
 
     It "is warned that the roles of Debian's etcd can be bypassed" {
         $seen.StoreRoles | Should -Be Warning
+    }
+}
+
+Describe 'A cluster of version 0.4.0 with a virtual address, a second site and backups' -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll {
+        $env:PREVIOUS_MODULE = Get-Release module 2728c652
+        $seen = Invoke-Scenario PreviousCluster
+        $version = Get-PackedModule | Split-Path | Split-Path -Leaf
+    }
+
+    It 'is updated in place without an error of a client, and moves between the versions meanwhile' {
+        Assert-Task $seen.Updated
+        $seen.Mixed | Should -Be $version, $version, $version, '0.4.0'
+        $seen.MixedPrimary | Should -Be pg04
+        $seen.Versions | Should -Be $version, $version, $version, $version
+        $seen.Servers | Should -Be $seen.ServersBefore
+    }
+
+    It 'passes its checks afterwards, holds both addresses, and still serves the old module' {
+        $seen.Problems | Should -BeNullOrEmpty
+        $seen.Drift | Should -BeNullOrEmpty
+        $seen.Holders.Count | Should -Be 2
+        $seen.Holders[-1] | Should -Be pg04
+        $seen.OldClient | Should -Be pg01, pg02, pg03, pg04
+    }
+
+    It 'keeps the identity of its etcd, which loses its HTTP gateway' {
+        $seen.Identity | Should -Be $seen.IdentityBefore
+        $seen.GatewayBefore | Should -Not -Be 404
+        $seen.Gateway | Should -Be 404
+    }
+
+    It 'lists and restores the backup of the old version' {
+        $seen.Backups | Should -Be $seen.BackupsBefore
+        $seen.Restored | Should -Be before
+    }
+
+    It 'heals the pooler that the old Repair-PgCluster has left without logins' {
+        $seen.Damaged | Should -Match 'authentication failed'
+        $seen.Healed | Should -Be app, app, app
+    }
+
+    It 'gets a lost template back from Repair-PgCluster without an error of a client' {
+        Assert-Task $seen.Repaired
+        $seen.Templates | Select-Object -Unique | Should -HaveCount 1
+    }
+
+    It 'refuses every change of an etcd with its own unit, which pgcluster host setup leaves alone' {
+        $seen.Refusals | Should -HaveCount 6
+        $seen.Refusals | ForEach-Object { $_ | Should -Match 'check StoreOwner' }
+        $seen.ForeignSteps | Should -BeNullOrEmpty
+        $seen.Foreign | Should -Be $seen.ForeignBefore
+    }
+
+    It 'recognizes a stopped etcd that has another unit' {
+        $seen.Stopped | Should -Match 'check StoreOwner.*dcs.service'
+        $seen.StoppedSteps | Should -BeNullOrEmpty
     }
 }

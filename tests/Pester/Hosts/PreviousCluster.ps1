@@ -1,40 +1,91 @@
-# New-PgCluster of the previous release creates a cluster, and Update-PgCluster takes it over.
+# The previous release creates a cluster with a virtual address, a second site and backups, and Update-PgCluster takes it over.
+. "$PSScriptRoot/Holders.ps1"
 
-function Invoke-Previous([string] $Script) {
-    env @Pwsh -NoProfile -NonInteractive -Command "`$ErrorActionPreference = 'Stop'; Import-Module '$env:PREVIOUS_MODULE/PgCluster'; $Script"
+function Get-Version { (Get-PgClusterNode | Sort-Object Name).AgentVersion -replace '\+.*' }
+
+function Get-Server { $hosts | Where-Object { $_ -notin $primary, 'pg04' } | ForEach-Object { ssh $_ head -n 1 /var/lib/postgresql/shop/postmaster.pid } }
+
+function Get-Identity { [regex]::Match((Invoke-Etcd shop/etcd member, list, --write-out=json), '"cluster_id":(\d+)').Groups[1].Value }
+
+function Get-Gateway {
+    curl -sS --http1.1 --noproxy '*' --cacert shop/etcd/ca.pem --cert shop/etcd/host.pem --key shop/etcd/host.key --data '{}' `
+        --output /dev/null --write-out '%{http_code}' https://10.0.0.11:2379/v3/maintenance/status
 }
 
-function Get-ReaderAccess { (Invoke-Etcd monitor/etcd put, /pgcluster/shop/write-probe, x), "$(Get-AcceptingPort 10.0.0.11 monitor)" }
+function Get-Login([string] $Name, [string] $Database) {
+    Get-Output { psql -XAtc 'SELECT current_user' ((Get-Uri (Get-Address $Name)) -replace '/shop\?', "/${Database}?") }
+}
 
-function Get-StartLimit { (ssh pg03 systemctl show -P StartLimitIntervalUSec etcd pgbouncer pgcluster-supervise pgcluster-proxy@pg03) -ne '' }
+function Get-SetupStep { (ssh pg03 pgcluster host setup --dry-run --json | ConvertFrom-Json).steps.description }
+
+function Get-EtcdState { "$(ssh pg03 'pgrep -x etcd; md5sum /etc/default/etcd /etc/etcd/* /etc/pgcluster/etcd/*') $(Invoke-Etcd shop/etcd-ca/root user, list)" }
 
 $ConfirmPreference = 'None'
+$hosts, $address, $template = ('pg01', 'pg02', 'pg03', 'pg04'), '10.0.0.10', '/etc/pgbouncer/pgbouncer.ini.template'
 Mount-Repository
-bed boot pg01 pg02 pg03 pg04
-Invoke-Previous '$null = New-PgCluster shop -Node pg01, pg02, pg03 -AllowFrom 10.0.0.0/24; "cluster-ca", "etcd-ca" | % { $null = New-PgClusterCertificate shop/cluster.toml shop/$_ -Reader monitor }'
+bed boot @hosts
+Invoke-Previous @'
+$ConfirmPreference = 'None'
+$null = New-PgCluster shop -Node pg01, pg02, pg03 -AllowFrom 10.0.0.0/24 -VirtualAddress 10.0.0.10 -BackupRepository /mnt/backup/shop
+$null = Add-PgClusterNode pg04 -Install -Site b
+Add-Content shop/cluster.toml '[[sites]]', 'name = "b"', 'virtual_address = "10.0.0.20"'
+$null = Update-PgCluster
+'@
 Install-Application
-Copy-Item shop/cluster-ca/monitor monitor/tls -Recurse
-Copy-Item shop/etcd-ca/monitor monitor/etcd -Recurse
 $null = Connect-PgCluster shop/cluster.toml
-$seen.Warned = Get-Problem
-$seen.ReaderBefore = Get-ReaderAccess
-Invoke-AsPostgres "CREATE ROLE crm LOGIN PASSWORD 'x'"
-$seen.NewRoleBefore = Get-Output { psql -XAtc 'SELECT current_user' (Get-Uri 10.0.0.12 crm:x) }
+$routes = [ordered]@{ main = Get-Uri 10.0.0.10; b = Get-Uri 10.0.0.20 }
+$primary = (Get-PgCluster).Primary
+psql -Xqc "CREATE TABLE state AS SELECT 'before' AS name" $routes.main
+$beforeUpdate = Get-Date
+$seen.BackupsBefore = @((Get-PgBackup).Label)
+$seen.IdentityBefore, $seen.GatewayBefore, $seen.ServersBefore = (Get-Identity), (Get-Gateway), (Get-Server)
 
-$seen.SiteBefore = "$(Get-ErrorOf { Add-PgClusterNode pg04 -Install -Site b })"
-bed wipe pg04
+$damaged = ($hosts -ne (Get-Holder))[0]
+ssh $damaged rm $template
+Invoke-Previous '$null = Repair-PgCluster -ConfigFile shop/cluster.toml -Confirm:$false'
+$seen.Damaged = Get-Login $damaged shop
 
-$seen.StartLimitsBefore = Get-StartLimit
-$seen.Updated = Measure-Task { Update-PgCluster }
-$seen.StartLimits = Get-StartLimit
-$seen.StoreRoles = "$((Test-PgCluster -Check StoreRoles -Detailed).Status)"
-$seen.ReaderAfter = Get-ReaderAccess
-$seen.Versions = (Get-PgClusterNode).AgentVersion
+$seen.Updated = Measure-Client $routes {
+    Update-PgCluster -ExcludeNode pg04
+    $seen.Mixed = Get-Version
+    $seen.MixedPrimary = (Invoke-PgFailover -Site b).NewPrimary
+    Wait-Healthy
+    Invoke-PgFailover -Site main
+    Wait-Healthy
+    Update-PgCluster
+}
+$seen.Versions, $seen.Identity, $seen.Gateway, $seen.Servers = (Get-Version), (Get-Identity), (Get-Gateway), (Get-Server)
+$seen.Healed = 'shop', 'shop_ro', 'postgres' | ForEach-Object { Get-Login $damaged $_ }
 $seen.Problems = Get-Problem
 $seen.Drift = @(Get-Drift)
-$seen.ClearText = Get-Output { ssh pg01 "grep -rl $((Get-Content shop/pgpass)[-1].Split(':')[-1]) /etc" }
-$seen.OldClient = Invoke-Previous '(Get-PgClusterNode -ConfigFile shop/cluster.toml).Name'
+$seen.Holders = @(foreach ($address in '10.0.0.20', '10.0.0.10') { Get-Holder }) | Sort-Object
+$seen.OldClient = Invoke-Previous '(Get-PgClusterNode -ConfigFile shop/cluster.toml).Name | Sort-Object'
 
-ssh pg03 'systemd-run --quiet --wait sh -c "ifdown eth0; systemctl restart etcd; sleep 15; ifup eth0"'
-Wait-Healthy
-$seen.EtcdAfterLateAddress = ssh pg03 systemctl is-active etcd
+$seen.Repaired = Measure-Client $routes { ssh (Get-Holder) rm $template; Repair-PgCluster }
+$seen.Templates = $hosts | ForEach-Object { ssh $_ md5sum $template }
+
+$seen.Backups = @((Get-PgBackup).Label)
+psql -Xqc "UPDATE state SET name = 'after'" $routes.main
+$null = Restore-PgCluster -To $beforeUpdate
+Wait-Until { ($seen.Restored = Get-Output { psql -XAtc 'SELECT name FROM state' $routes.main }) -in 'before', 'after' } 'the restored data'
+
+# The member on pg03 gets the layout of an etcd that was installed for Patroni: its own unit and file.
+ssh pg03 @'
+set -e
+mv /etc/default/etcd /etc/etcd/etcd.conf
+echo '## etcd(1) daemon options' >/etc/default/etcd
+rm -r /etc/systemd/system/etcd.service.d
+sed 's|^EnvironmentFile=.*|EnvironmentFile=/etc/etcd/etcd.conf|' /lib/systemd/system/etcd.service >/etc/systemd/system/etcd.service
+systemctl daemon-reload
+'@
+$seen.ForeignBefore = Get-EtcdState
+$commands = { Update-PgCluster }, { Update-PgCluster -NewCredentials }, { Update-PgCluster -NewCredentials -Path other -FromHost pg03 },
+    { Repair-PgCluster }, { Remove-PgClusterNode pg03 -Uninstall }, { Export-PgClusterCredential ann -Role Operator }
+$seen.Refusals = $commands | ForEach-Object { "$(Get-ErrorOf $_)" }
+$seen.ForeignSteps = Get-SetupStep
+$null = ssh pg03 pgcluster host setup --yes
+$seen.Foreign = Get-EtcdState
+
+ssh pg03 'systemctl stop etcd; mv /etc/systemd/system/etcd.service /etc/systemd/system/dcs.service; systemctl daemon-reload'
+$seen.Stopped = "$(Get-ErrorOf { Repair-PgCluster })"
+$seen.StoppedSteps = Get-SetupStep

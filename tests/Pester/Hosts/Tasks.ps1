@@ -11,6 +11,11 @@ function Install-Application {
     Copy-Item shop/tls/ca.pem, shop/pgpass application
 }
 
+# Runs a script with the module of an earlier release.
+function Invoke-Previous([string] $Script) {
+    env @Pwsh -NoProfile -NonInteractive -Command "`$ErrorActionPreference = 'Stop'; Import-Module '$env:PREVIOUS_MODULE/PgCluster'; $Script"
+}
+
 function Get-Address([string] $Name) { (Get-PgClusterNode $Name).Host }
 
 function Get-Uri([string] $Address, [string] $Role = (Get-Content -Tail 1 application/pgpass).Split(':')[3]) {

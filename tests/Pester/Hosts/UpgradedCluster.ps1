@@ -20,7 +20,7 @@ function Install-ExpiredCertificate {
     bed boot pg01 pg02 pg04
 }
 
-. "$PSScriptRoot/PreviousCluster.ps1"
+. "$PSScriptRoot/EarlyCluster.ps1"
 bed boot pg04
 
 # The manual renewal of version 0.2.0 copies each host's certificate for etcd.

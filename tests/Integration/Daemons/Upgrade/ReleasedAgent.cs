@@ -25,3 +25,5 @@ public sealed class Release010() : ReleasedAgent("d8fa9a2");
 public sealed class Release020() : ReleasedAgent("e5e80ba9");
 
 public sealed class Release030() : ReleasedAgent("16071dfe");
+
+public sealed class Release040() : ReleasedAgent("2728c652");

@@ -8,6 +8,9 @@ using PgCluster.Tests.Integration.Together;
 namespace PgCluster.Tests.Integration.Upgrade;
 
 [Trait("Run", "all")]
+public sealed class Release040Tests(Release040 released) : RollingUpgradeTests(released), IClassFixture<Release040>;
+
+[Trait("Run", "soak")]
 public sealed class Release030Tests(Release030 released) : RollingUpgradeTests(released), IClassFixture<Release030>;
 
 /// <summary>Agents of a release and current agents in one cluster.</summary>
