@@ -14,8 +14,12 @@ internal sealed class GrpcBackupAgent(string node, BackupAgent.BackupAgentClient
     public async Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken) =>
         Parse(await CallAsync(agent.SurveyBackupsAsync(new(), cancellationToken: cancellationToken)), EngineJson.Default.BackupSurvey);
 
-    public async Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken) =>
-        Parse(await CallAsync(agent.SurveyRestoreAsync(new(), cancellationToken: cancellationToken)), EngineJson.Default.BackupSurvey);
+    public async Task<BackupSurvey> SurveyForRestoreAsync(RecoveryOrder? order, CancellationToken cancellationToken)
+    {
+        var json = order is null ? "" : JsonSerializer.Serialize(order, EngineJson.Default.RecoveryOrder);
+        var response = await CallAsync(agent.SurveyRestoreAsync(new() { OrderJson = json }, cancellationToken: cancellationToken));
+        return Parse(response, EngineJson.Default.BackupSurvey);
+    }
 
     public async Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken) =>
         Parse(await CallAsync(agent.ListWalAsync(new(), cancellationToken: cancellationToken)), EngineJson.Default.WalSources);

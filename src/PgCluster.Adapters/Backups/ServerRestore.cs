@@ -16,6 +16,9 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
     public Task<IReadOnlyList<WalLandmark>> ReadLandmarksAsync(WalSpan span, ulong segment, CancellationToken cancellationToken) =>
         new WalLandmarks(server, engine, _places).ReadAsync(span, segment, cancellationToken);
 
+    public IWalScan OpenWalScan(Func<string, CancellationToken, Task<byte[]?>> readUnarchived) =>
+        new TemporaryWalScan(server, engine, readUnarchived);
+
     public Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken) =>
         new DataSurveyor(server, database => server.Options with { Database = database }).ReadAsync(cancellationToken);
 
@@ -106,8 +109,9 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
         _places.Remove();
     }
 
-    public async Task InstallAsync(string restoreId, CancellationToken cancellationToken)
+    public async Task InstallAsync(RestoreRecord restore, CancellationToken cancellationToken)
     {
+        var restoreId = restore.Id;
         using var gate = await server.EnterGateAsync(cancellationToken);
         try
         {
@@ -128,6 +132,7 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
             }
 
             await ConfigureCopy_NeedsGateAsync(cancellationToken);
+            await WriteTimelineNoteAsync(restore, cancellationToken);
             var replacement = new DataReplacement(_places.Read(), server.Owner);
             replacement.LinkCopy();
             replacement.Swap(RestorePlaces.ReplacedPrefix + restoreId);
@@ -184,6 +189,24 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
         }
 
         settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets, data.Copy);
+    }
+
+    /// <summary>The old primary has stopped by now, and the restored server has not archived its history file yet.</summary>
+    private async Task WriteTimelineNoteAsync(RestoreRecord restore, CancellationToken cancellationToken)
+    {
+        var copy = _places.Data.Copy;
+        var wal = _places.Read().FirstOrDefault(place => place.Link == BackupLocation.Wal)?.Copy ?? Path.Combine(copy, BackupLocation.Wal);
+        var file = Path.Combine(wal, TimelineHistory.FileName(restore.Timeline));
+        var history = DurableFile.ReadOrEmpty(file, server.Owner);
+        if (history.Length == 0 || TimelineNote.Find(restore.Timeline, history) is not null)
+        {
+            return;
+        }
+
+        var programs = BackupVersion.Of(server, copy).Programs;
+        var control = await ControlFile.ReadAsync(copy, programs.FindBinDirectory, server.Time, cancellationToken);
+        var note = new TimelineNote(server.Time.GetUtcNow(), control.CheckpointLsn, restore.ReplacedTimeline ?? 0);
+        DurableFile.Write(file, history + note.ToLine(restore.Timeline), ServerInstance.PrivateFile, server.Owner);
     }
 
     private string ReplacedBy(string restoreId) => _places.Data.Named(RestorePlaces.ReplacedPrefix + restoreId);

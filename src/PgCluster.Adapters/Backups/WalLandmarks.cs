@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Adapters.Backups;
@@ -12,7 +13,15 @@ internal sealed class WalLandmarks(ServerInstance server, PgBackRest engine, Res
 
     private static readonly DateTimeOffset Epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
-    private string Scratch => Path.Combine(places.Data.Work, "search");
+    /// <summary>An existing directory to use instead of that of the restored copy; null for none.</summary>
+    internal string? Home { get; init; }
+
+    /// <summary>Replaces the collected WAL as the source of the segments that the archive lacks; null to use that.</summary>
+    internal Func<string, CancellationToken, Task<byte[]?>>? ReadUnarchived { get; init; }
+
+    private string Work => Home ?? places.Data.Work;
+
+    private string Scratch => Path.Combine(Work, "search");
 
     /// <inheritdoc cref="IServerRestore.ReadLandmarksAsync"/>
     internal async Task<IReadOnlyList<WalLandmark>> ReadAsync(WalSpan span, ulong segment, CancellationToken cancellationToken)
@@ -63,6 +72,7 @@ internal sealed class WalLandmarks(ServerInstance server, PgBackRest engine, Res
             ? new(record.IsCommit ? LandmarkKind.Commit : LandmarkKind.Abort, record.Begin, TimeOf(reader.ReadData(record, sizeof(long))))
         : record.IsRestorePoint && reader.ReadData(record, sizeof(long) + NameBytes) is var data
             ? new(LandmarkKind.RestorePoint, record.Begin, TimeOf(data), Encoding.UTF8.GetString(data.AsSpan(sizeof(long))).Split('\0')[0])
+        : record.IsEndOfRecovery ? new(LandmarkKind.Promotion, record.Begin, TimeOf(reader.ReadData(record, sizeof(long))))
         : record.OutlastsRollback ? new(record.CreatesTablespace ? LandmarkKind.NewTablespace : LandmarkKind.Irreversible, record.Begin)
         : null;
 
@@ -75,9 +85,13 @@ internal sealed class WalLandmarks(ServerInstance server, PgBackRest engine, Res
     {
         var file = PathOf(span, segment);
         var (name, collected) = (Path.GetFileName(file), Path.Combine(places.CollectedWal, Path.GetFileName(file)));
-        if (File.Exists(collected))
+        if (ReadUnarchived is null && File.Exists(collected))
         {
             PrivateDirectory.CopyFile(collected, file, server.Owner);
+        }
+        else if (ReadUnarchived is not null && !File.Exists(file) && await ReadUnarchived(name, cancellationToken) is { } content)
+        {
+            DurableFile.Write(file, content, ServerInstance.PrivateFile, server.Owner);
         }
         else if (!File.Exists(file))
         {
@@ -96,7 +110,7 @@ internal sealed class WalLandmarks(ServerInstance server, PgBackRest engine, Res
 
     private void CreateScratch()
     {
-        PrivateDirectory.Create(places.Data.Work, server.Owner);
+        PrivateDirectory.Create(Work, server.Owner);
         PrivateDirectory.Create(Scratch, server.Owner);
     }
 }

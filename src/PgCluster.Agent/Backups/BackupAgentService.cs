@@ -16,8 +16,11 @@ internal sealed class BackupAgentService(IBackupAgent agent, ClusterConfig confi
     public override async Task<BackupResponse> SurveyBackups(SurveyBackupsRequest request, ServerCallContext context) =>
         Respond(await agent.SurveyAsync(context.CancellationToken), EngineJson.Default.BackupSurvey);
 
-    public override async Task<BackupResponse> SurveyRestore(SurveyBackupsRequest request, ServerCallContext context) =>
-        Respond(await agent.SurveyForRestoreAsync(context.CancellationToken), EngineJson.Default.BackupSurvey);
+    public override async Task<BackupResponse> SurveyRestore(SurveyBackupsRequest request, ServerCallContext context)
+    {
+        var order = request.OrderJson.Length == 0 ? null : EngineJson.Read(request.OrderJson, EngineJson.Default.RecoveryOrder);
+        return Respond(await agent.SurveyForRestoreAsync(order, context.CancellationToken), EngineJson.Default.BackupSurvey);
+    }
 
     public override async Task<BackupResponse> ListWal(ListWalRequest request, ServerCallContext context) =>
         Respond(await agent.ListWalAsync(context.CancellationToken), EngineJson.Default.WalSources);

@@ -13,7 +13,7 @@ internal static class RestoreCommand
             Description = "The target: a time such as 14:03 or \"2026-03-01 14:03:22+01\", a WAL position, or latest.",
         };
         var point = new Option<string?>("--restore-point") { Description = "The name of a restore point, instead of --to." };
-        var timeline = new Option<int?>("--timeline") { Description = "An abandoned timeline to restore. Default: the current one." };
+        var timeline = new Option<int?>("--timeline") { Description = "The timeline to restore. Default: the one live at the target." };
         var label = new Option<string?>("--label") { Description = "The backup to start from. Default: the newest before the target." };
         var side = new Option<bool>("--side-server") { Description = "Leave the cluster as it is, and start a read-only server." };
         var undo = new Option<bool>("--undo") { Description = "Restore the data that the latest restore has replaced, instead of --to." };

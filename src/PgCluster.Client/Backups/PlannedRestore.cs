@@ -13,7 +13,9 @@ internal sealed class PlannedRestore(RestoreOperation operation) : IOperation<Re
     /// <inheritdoc cref="RestoreOperation.Server"/>
     public RestoredServer? Server => operation.Server;
 
-    private string Reached => Server?.ReachedAt is { } at ? RestorableRanges.Text(at) : Details.Target;
+    private string Reached => operation.ReachedAt is { } at
+        ? RestorableRanges.Text(at)
+        : Server?.RecoveredLsn ?? "the point at which its recovery stopped";
 
     public string Change => operation.IsResumed ? $"Finish the restore of cluster '{Plan.Cluster}' to {Details.Target}" : NewRestore;
 

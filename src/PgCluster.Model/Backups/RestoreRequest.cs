@@ -9,7 +9,7 @@ public sealed record RestoreRequest
     /// <summary>The name that was passed to pg_create_restore_point.</summary>
     public string? RestorePoint { get; init; }
 
-    /// <summary>The timeline whose history is restored; null for the cluster's current one.</summary>
+    /// <summary>The timeline whose history is restored; null for the one that was live at the target.</summary>
     public int? Timeline { get; init; }
 
     /// <summary>The backup to start from; null for the newest one before the target.</summary>
@@ -82,7 +82,9 @@ public sealed record RestoredServer(string Node, string Host, int Port, string L
     /// <summary>The time of the last commit that was replayed; null when none followed the backup.</summary>
     public DateTimeOffset? LastCommitAt { get; init; }
 
-    /// <summary>The time as of which the server has the data; null from an agent of version 0.2.0.</summary>
+    /// <summary>
+    /// The time that the data has reached: that of its last commit, its backup or its restore point. Null from an agent of version 0.2.0.
+    /// </summary>
     public DateTimeOffset? ReachedAt { get; init; }
 
     /// <summary>The major version of PostgreSQL; null from an agent of version 0.2.0.</summary>

@@ -12,6 +12,8 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
     public Task<IReadOnlyList<WalLandmark>> ReadLandmarksAsync(WalSpan span, ulong segment, CancellationToken cancellationToken) =>
         throw new NotSupportedException();
 
+    public IWalScan OpenWalScan(Func<string, CancellationToken, Task<byte[]?>> readUnarchived) => throw new NotSupportedException();
+
     public Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken) => Task.FromResult(NoObjects);
 
     public Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken) => Task.CompletedTask;
@@ -41,7 +43,7 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
         Disk.RestoredCopy = null;
     }
 
-    public async Task InstallAsync(string restoreId, CancellationToken cancellationToken)
+    public async Task InstallAsync(RestoreRecord restore, CancellationToken cancellationToken)
     {
         await access.BeginAsync("install the restored copy", cancellationToken);
         await Disk.WriteAsync(access.Caller);

@@ -304,6 +304,8 @@ internal sealed record WalRecord(Lsn Begin, Lsn End, Lsn Previous, byte Manager,
 
     internal bool IsRestorePoint => Manager == 0 && Info == 0x70;
 
+    internal bool IsEndOfRecovery => Manager == 0 && Info == 0x90;
+
     internal bool IsCommit => Manager == Transaction && Operation is 0x00 or 0x30;
 
     internal bool IsAbort => Manager == Transaction && Operation is 0x20 or 0x40;

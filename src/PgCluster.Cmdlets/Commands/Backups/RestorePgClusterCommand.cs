@@ -25,7 +25,7 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
     [ValidateNotNullOrEmpty]
     public string? RestorePoint { get; set; }
 
-    /// <summary>An abandoned timeline to restore, as <c>Get-PgBackup -Range</c> lists it. The default is the current timeline.</summary>
+    /// <summary>A timeline that <c>Get-PgBackup -Range</c> lists. The default is the one that was live at the target.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
     public int? Timeline { get; set; }

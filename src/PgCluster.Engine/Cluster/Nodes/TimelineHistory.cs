@@ -7,6 +7,9 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="Switches">Its ancestors, oldest first, each with its end.</param>
 internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch> Switches)
 {
+    /// <summary>Null unless a restore has begun this timeline, and from 0.4.0 or earlier.</summary>
+    public TimelineNote? Note { get; init; }
+
     /// <summary>Name of its file in pg_wal. Timeline 1 has none.</summary>
     public static string FileName(int timeline) => string.Create(CultureInfo.InvariantCulture, $"{timeline:X8}.history");
 
@@ -37,7 +40,7 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
             switches[i] = switches[i + 1].Lsn < switches[i].Lsn ? switches[i] with { Lsn = switches[i + 1].Lsn } : switches[i];
         }
 
-        return new TimelineHistory(timeline, switches);
+        return new TimelineHistory(timeline, switches) { Note = TimelineNote.Find(timeline, text) };
     }
 
     /// <summary>The timeline that the byte before <paramref name="end"/> was written on.</summary>
@@ -51,7 +54,7 @@ internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitc
 
     /// <summary>The history of this timeline or an ancestor; null for any other timeline.</summary>
     public TimelineHistory? UpTo(int timeline) => timeline == Timeline || Switches.Any(ended => ended.Timeline == timeline)
-        ? new(timeline, [.. Switches.TakeWhile(ended => ended.Timeline != timeline)])
+        ? new(timeline, [.. Switches.TakeWhile(ended => ended.Timeline != timeline)]) { Note = timeline == Timeline ? Note : null }
         : null;
 
     /// <summary>The start of a timeline in this history.</summary>

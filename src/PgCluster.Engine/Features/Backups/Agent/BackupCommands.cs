@@ -7,13 +7,14 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
 {
     public Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken) => RepositoryReader.SurveyAsync(node, cancellationToken);
 
-    public async Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken)
+    public async Task<BackupSurvey> SurveyForRestoreAsync(RecoveryOrder? order, CancellationToken cancellationToken)
     {
         await recovery.RetryServingAsync(cancellationToken);
-        var (survey, catalog, _) = await new WalCollector(node).SurveyAsync(cancellationToken);
+        var view = await new WalCollector(node).SurveyAsync(cancellationToken);
+        var route = order is null ? null : await new RouteFinder(node, _ => { }).PlanAsync(order, view, cancellationToken);
         var (data, error) = await PointInTimeRecovery.SurveyCurrentAsync(node, cancellationToken);
         var findings = data is null ? [RestoreFindings.Unknown(error)] : RestoreFindings.OfCurrent(data);
-        return survey with { Checks = [.. survey.Checks!, .. findings], Manifest = catalog.Manifest };
+        return view.Survey with { Checks = [.. view.Survey.Checks!, .. findings], Manifest = view.Catalog.Manifest, Route = route };
     }
 
     public Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken) => Task.FromResult(node.Backups.Wal.List());
@@ -103,6 +104,7 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
             HadLeader = (state.Leader?.Node ?? node.Self.Name) != node.Self.Name ? true : null,
             IsInPlace = recovery.IsInPlace ? true : null,
             Order = recovery.State!.Order,
+            ReachedAt = copy.Server.ReachedAt,
         };
     }
 

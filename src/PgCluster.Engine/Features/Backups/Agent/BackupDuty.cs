@@ -70,6 +70,6 @@ internal sealed class BackupDuty(NodeContext node) : NodeDuty
             await new WalCollector(node).CollectReplacedAsync(cancellationToken);
         }
 
-        await node.Backups.Restore.InstallAsync(situation.Restore!.Id, cancellationToken);
+        await node.Backups.Restore.InstallAsync(situation.Restore!, cancellationToken);
     }
 }

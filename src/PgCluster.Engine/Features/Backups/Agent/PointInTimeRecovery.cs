@@ -8,7 +8,6 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
 {
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(15);
 
-    private DateTimeOffset? _reachedAt;
     private bool _endsEarly;
 
     private NodeContext Node => owner.Node;
@@ -89,17 +88,31 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
     /// <param name="timeline">The lowest number that the new timeline may have.</param>
     public async Task<IRestoredCopy> RecoverAsync(RepositoryView view, int timeline)
     {
-        var choice = BackupChoice.For(order, view.Survey);
+        var route = await new RouteFinder(Node, report).FindAsync(order, view, cancellationToken);
+        var choice = BackupChoice.For(route.ApplyTo(order), view.Survey);
+        if (order.RestorePoint is { } name && route.Point is null)
+        {
+            throw new PgClusterException(Reason.RestoreFailed, $"the WAL has no restore point '{name}' after the backup")
+            {
+                Remedy = "check its spelling in the server log"
+                    + (view.Survey.Former is [_, ..] ? "; for a point of another major version, specify a backup of that version" : ""),
+            };
+        }
+
         var span = view.SpanOf(choice);
         report("collecting the WAL that is not archived");
         await new WalCollector(Node).CollectAsync(view.Unarchived, [.. view.Unarchived.Within(span)], cancellationToken);
-        var target = await FindTargetAsync(Search(span, span with { Begin = Lsn.Parse(choice.Backup.StopLsn) }), choice.Range, view.Survey);
-        choice = order.RestorePoint is null ? choice : BackupChoice.For(order with { RestorePoint = null, Lsn = target.Lsn }, view.Survey);
+        var target = route.Point is { } point
+            ? new(choice.Range.Timeline, point.Lsn) { Inclusive = true }
+            : await FindTargetAsync(Search(span, span with { Begin = Lsn.Parse(choice.Backup.StopLsn) }), choice.Range, view.Survey);
         await RefuseNewTablespaceAsync(view, choice, target.Lsn);
         await Restore.ReserveAsync(choice.Backup, order.IsInPlace, cancellationToken);
         await (order.IsInPlace ? TakeOwnFilesAsync() : Task.CompletedTask);
         var copy = await Restore.RecoverAsync(new(order.Purpose, choice.Backup, target, timeline), report, cancellationToken);
-        copy.Server = copy.Server with { ReachedAt = _reachedAt ?? new[] { copy.Server.LastCommitAt, choice.Backup.FinishedAt }.Max() };
+
+        // Never the requested time, because only the WAL that was replayed proves what the data has.
+        var reachedAt = route.Point?.Time ?? new[] { copy.Server.LastCommitAt, choice.Backup.FinishedAt }.Max();
+        copy.Server = copy.Server with { ReachedAt = reachedAt };
         return copy;
     }
 
@@ -134,19 +147,9 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
         {
             case { Lsn: { } position }:
                 return new(range.Timeline, position);
-            case { RestorePoint: { } name }:
-                var point = await search.FindAsync(LandmarkKind.RestorePoint, name, newest: order.Label is null)
-                    ?? throw new PgClusterException(Reason.RestoreFailed, $"the WAL has no restore point '{name}' after the backup")
-                    {
-                        Remedy = "check its spelling in the server log; for a point on an abandoned timeline, specify that timeline"
-                            + (survey.Former is [_, ..] ? "; for one of another major version, specify a backup of that version" : ""),
-                    };
-                _reachedAt = point.Time;
-                return new(range.Timeline, point.Lsn) { Inclusive = true };
             case { Time: { } time }:
                 var (target, isReached) = await search.TimeAsync(time);
                 _endsEarly = !isReached && (range.MissingSegment is not null || (range.IsCurrent && !survey.IsLive && !survey.IsFormer));
-                _reachedAt = _endsEarly ? null : time;
                 return target;
             default:
                 return await search.EndAsync();

@@ -48,9 +48,24 @@ internal sealed record RepositoryView(BackupSurvey Survey, BackupCatalog Catalog
 
     /// <summary>The WAL from the start of a backup to the end of its range.</summary>
     public WalSpan SpanOf(BackupChoice choice) => new(
-        Catalog.SystemIdentifier!, Catalog.Histories.FirstOrDefault(h => h.Timeline == choice.Range.Timeline) ?? new(1, []),
-        Catalog.SegmentBytes, Lsn.Parse(choice.Backup.StartLsn), Lsn.Parse(choice.Range.ToLsn))
+        Catalog.SystemIdentifier!, HistoryOf(choice.Range.Timeline), Catalog.SegmentBytes, Lsn.Parse(choice.Backup.StartLsn),
+        Lsn.Parse(choice.Range.ToLsn))
     {
         MajorVersion = choice.Backup.MajorVersion,
     };
+
+    /// <summary>The WAL from a position to the last segment of a timeline. It may have gaps.</summary>
+    public WalSpan SpanOf(TimelineHistory history, Lsn begin)
+    {
+        var end = Catalog.Wal.Where(run => run.Timeline == history.Timeline).Select(run => run.Last + 1).DefaultIfEmpty(1UL).Max();
+        return new(Catalog.SystemIdentifier!, history, Catalog.SegmentBytes, begin, new(end * Catalog.SegmentBytes))
+        {
+            MajorVersion = Catalog.MajorVersion,
+        };
+    }
+
+    public TimelineHistory HistoryOf(int timeline) => Catalog.Histories.FirstOrDefault(h => h.Timeline == timeline) ?? new(1, []);
+
+    /// <summary>A standby that was copied from a side server has the history file without its note, unlike the archive.</summary>
+    public TimelineNote? NoteOf(int timeline) => Catalog.Histories.FirstOrDefault(h => h.Timeline == timeline && h.Note is not null)?.Note;
 }

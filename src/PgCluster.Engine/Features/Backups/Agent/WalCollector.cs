@@ -45,6 +45,12 @@ internal sealed partial class WalCollector(NodeContext node)
         }
     }
 
+    /// <summary>Null for a segment that the archive has, or that its node cannot supply.</summary>
+    public async Task<byte[]?> TryReadAsync(UnarchivedWal wal, string name, CancellationToken cancellationToken) =>
+        wal.Segments.FirstOrDefault(segment => segment.Name == name) is { } found
+            ? await TryAsync(token => ReadAsync(found.Source, name, token), CopyTimeout, cancellationToken)
+            : null;
+
     /// <summary>Before the installation of a restore: saves the end of the replaced timeline, which the other nodes will discard.</summary>
     public async Task CollectReplacedAsync(CancellationToken cancellationToken)
     {

@@ -166,7 +166,7 @@ internal sealed class ClusterBackups(ClusterScope cluster)
     public async Task<ClusterManifest?> ReadManifestAsync(CancellationToken cancellationToken)
     {
         var node = NodeOf(await ObserveAsync(cancellationToken));
-        return (await cluster.Peers.Backups(node.Name).SurveyForRestoreAsync(cancellationToken)).Manifest;
+        return (await cluster.Peers.Backups(node.Name).SurveyForRestoreAsync(null, cancellationToken)).Manifest;
     }
 
     private static void RequireWritable(ClusterView view)

@@ -32,15 +32,15 @@ internal static class InterruptedRestore
             "to discard the commits since then too, repeat the command afterwards");
         var plan = new RestorePlan
         {
-            Node = node, Target = target, Label = restore.Order!.Label ?? "", Timeline = restore.Timeline, Discards = "nothing",
-            ExpectedSeconds = 0, Operation = view.Judged(OperationKinds.Restore, [notice]) with { Node = node, To = node },
+            Node = node, Target = target, Label = restore.Order!.Label ?? restore.Order.PlannedLabel ?? "", Timeline = restore.Timeline,
+            Discards = "nothing", ExpectedSeconds = 0,
+            Operation = view.Judged(OperationKinds.Restore, [notice]) with { Node = node, To = node },
         };
         return new(plan, view, restore.Order, Continues: true, IsInspected: true, plan.Discards) { Interrupted = restore };
     }
 
-    private static bool HaveSameTarget(RecoveryOrder one, RecoveryOrder other) => (one.IsUndo, other.IsUndo) is (true, true)
-        || (one.IsUndo, one.Time, one.Lsn, one.RestorePoint, one.Timeline, one.Label)
-            == (other.IsUndo, other.Time, other.Lsn, other.RestorePoint, other.Timeline, other.Label);
+    private static bool HaveSameTarget(RecoveryOrder one, RecoveryOrder other) =>
+        one.IsUndo == other.IsUndo && (one.IsUndo == true || one.HasTargetOf(other));
 
     private static string? PrimaryOf(RestoreRecord restore, ClusterView view) =>
         view.Primary is { Postgres: { } server } primary && !restore.Replaces(server) ? primary.Name : null;

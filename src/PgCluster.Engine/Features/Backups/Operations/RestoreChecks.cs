@@ -28,19 +28,43 @@ internal static class RestoreChecks
                 "choose a target before its creation, because a later one is refused");
         }
 
-        var others = survey.Ranges.Where(r => order.Timeline is null && !r.IsCurrent && r.From <= order.Time && order.Time <= r.To);
-        if (string.Join(", ", others.Select(range => range.Timeline)) is { Length: > 0 } timelines)
-        {
-            yield return new("RestoreTimeline", CheckStatus.Warning,
-                $"these abandoned timelines also cover this time, and have other data if they forked before it: {timelines}",
-                "specify a timeline to restore its data instead");
-        }
-
         foreach (var backup in SystemChoice.Alternatives(order, stanza))
         {
             yield return new("RestoreTimeline", CheckStatus.Warning,
                 $"the backups of PostgreSQL {backup.MajorVersion} also cover this time, and have other data",
                 $"specify the backup {backup.Label} to restore that data instead");
+        }
+    }
+
+    /// <summary>Reports what was chosen for an operator who has named no timeline.</summary>
+    public static IEnumerable<PreflightCheck> OfRoute(RecoveryOrder order, BackupSurvey stanza, BackupChoice choice)
+    {
+        if (order.RestorePoint is { } name && stanza.Route?.Point is null)
+        {
+            yield return new("RestoreTarget", CheckStatus.Warning,
+                $"restore point '{name}' has not been found yet, so the recovery may choose a later backup or another timeline",
+                "check its spelling, and the backup and the time that the recovery reports");
+        }
+
+        if (order.Timeline is not null)
+        {
+            yield break;
+        }
+
+        if (!choice.Range.IsCurrent)
+        {
+            yield return new("RestoreTimeline", CheckStatus.Warning,
+                $"the target is on timeline {choice.Range.Timeline}, which the cluster has abandoned since",
+                "specify a timeline to restore other data instead");
+        }
+
+        var abandoned = SystemChoice.Of(order, stanza).Ranges.Where(r => !r.IsCurrent && r.From <= order.Time && order.Time <= r.To);
+        var others = stanza.Route is { } route ? route.Alternatives ?? [] : abandoned.Select(range => range.Timeline);
+        if (string.Join(", ", others) is { Length: > 0 } timelines)
+        {
+            yield return new("RestoreTimeline", CheckStatus.Warning,
+                $"these abandoned timelines also have the target, and may have other data there: {timelines}",
+                "specify a timeline to restore its data instead");
         }
     }
 

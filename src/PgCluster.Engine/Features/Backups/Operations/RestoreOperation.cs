@@ -32,6 +32,9 @@ internal sealed class RestoreOperation(ClusterScope cluster, RestoreRequest requ
     /// <summary>The side server; null before the recovery has reached its target.</summary>
     public RestoredServer? Server { get; private set; }
 
+    /// <inheritdoc cref="RestoredServer.ReachedAt"/>
+    public DateTimeOffset? ReachedAt => Server?.ReachedAt ?? _record?.ReachedAt;
+
     /// <summary>
     /// Shows the new warnings about the recovered data, and asks the question unless it is null. Without it, the restore continues.
     /// </summary>

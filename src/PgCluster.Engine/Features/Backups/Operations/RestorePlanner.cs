@@ -26,10 +26,15 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
 
         order = request.Undo ? await OfReplacedDataAsync(order, cancellationToken) : order;
         var node = ChooseNode(view);
-        var survey = await SurveyAsync(node.Name, view, cancellationToken);
-        order = SystemChoice.Resolve(order, survey);
+        var survey = await SurveyAsync(node.Name, view, order, cancellationToken);
+        var route = survey.Route ?? new();
+        order = SystemChoice.Resolve(order with { SystemIdentifier = route.SystemIdentifier ?? order.SystemIdentifier }, survey);
         var system = SystemChoice.Of(order, survey);
-        var choice = BackupChoice.For(order, system);
+        var routed = route.ApplyTo(order);
+        var choice = BackupChoice.For(routed, system);
+
+        // Without a route, the agent may find another timeline in the recovery.
+        order = order with { PlannedLabel = survey.Route is not null && routed.RestorePoint is null ? choice.Backup.Label : null };
         var versions = survey.KnowsCluster
             && (system.IsFormer || StanzaRule.VersionMismatch(system, node.Name, node.Postgres?.ServerVersion) is not null)
             ? new RestoreVersionChecks(cluster, request, system.MajorVersion)
@@ -38,8 +43,8 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
         // A second call continues with the first call's server, so that the inspected data replaces the cluster.
         var state = await cluster.Peers.Backups(node.Name).GetRecoveryAsync(cancellationToken);
         var running = state is { IsUnfinished: true } ? state : null;
-        var continues = running is not null
-            && running.Order with { Id = order.Id, IsInPlace = order.IsInPlace, IsUndo = order.IsUndo } == order;
+        var continues = running is not null && running.Order.Purpose == order.Purpose && running.Order.HasTargetOf(order)
+            && running.Order.SystemIdentifier == order.SystemIdentifier;
         (order, var server) = continues ? (running!.Order, running.Server) : (order, null);
         var test = view.Store.HasQuorum ? (await BackupRecords.ReadAsync(cluster.Store, cancellationToken)).Test : null;
         var scheduled = view.Store.HasQuorum ? await Schedule.ReadAsync(cluster.Store, cancellationToken) : [];
@@ -50,6 +55,7 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             .. caller is null ? None : [caller],
             .. RestoreChecks.OfNode(cluster.Config, view, node, request, server),
             .. RestoreChecks.OfRecovery(node, order, survey, continues ? null : running?.Order),
+            .. RestoreChecks.OfRoute(order, survey, choice),
             .. versions is null ? None : await versions.RunAsync(view, node.Name, cancellationToken),
             .. server is null ? survey.Checks ?? [] : server.Checks.Select(Waived),
             .. server is not null && order is { Time: null, Lsn: null, RestorePoint: null, Timeline: null, SystemIdentifier: null }
@@ -64,6 +70,8 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             { SideServer: true } => order.IsInPlace ? $"the data files of {node.Name}" : "nothing",
             _ when isForeign => $"all current data of cluster {view.Cluster}",
             _ when system.IsFormer => $"every commit after the target, and all since the cluster left PostgreSQL {system.MajorVersion}",
+            _ when !choice.Range.IsCurrent && routed is not { Time: null, Lsn: null } =>
+                $"every commit after the target, and all since the cluster left timeline {choice.Range.Timeline}",
             _ when !choice.Range.IsCurrent => $"every commit since the cluster left timeline {choice.Range.Timeline}",
             _ => null,
         };
@@ -71,7 +79,7 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
         {
             Node = node.Name,
             Target = target,
-            Label = server?.Label ?? choice.Backup.Label,
+            Label = server?.Label ?? order.PlannedLabel ?? choice.Backup.Label,
             MajorVersion = choice.Backup.MajorVersion,
             Timeline = choice.Range.Timeline,
             Bytes = choice.Bytes,
@@ -106,12 +114,14 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
         return able.Find(node => node.Backup!.Recovery == RecoveryPurposes.Restore) ?? standbys.MinBy(n => n.AcceptsConnections) ?? usual;
     }
 
-    private async Task<BackupSurvey> SurveyAsync(string node, ClusterView view, CancellationToken cancellationToken)
+    private async Task<BackupSurvey> SurveyAsync(string node, ClusterView view, RecoveryOrder order, CancellationToken cancellationToken)
     {
         var agent = cluster.Peers.Backups(node);
         try
         {
-            return await (view.Store.HasQuorum ? agent.SurveyForRestoreAsync(cancellationToken) : agent.SurveyAsync(cancellationToken));
+            return view.Store.HasQuorum
+                ? await agent.SurveyForRestoreAsync(order, cancellationToken)
+                : await agent.SurveyAsync(cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.NotSupportedHere)
         {

@@ -6,7 +6,8 @@ internal interface IBackupAgent
     Task<BackupSurvey> SurveyAsync(CancellationToken cancellationToken);
 
     /// <summary>The survey with the unarchived WAL of all nodes, and with <see cref="BackupSurvey.Checks"/>.</summary>
-    Task<BackupSurvey> SurveyForRestoreAsync(CancellationToken cancellationToken);
+    /// <param name="order">The recovery for which to find <see cref="BackupSurvey.Route"/>; null for none.</param>
+    Task<BackupSurvey> SurveyForRestoreAsync(RecoveryOrder? order, CancellationToken cancellationToken);
 
     /// <summary>Throws unless the node has the programs of a major version.</summary>
     /// <param name="asOwnServer">True to require also that they could start with the node's configuration.</param>

@@ -8,6 +8,10 @@ internal interface IServerRestore
     /// <summary>The landmarks that begin in a segment, in order. The segment comes from the collected WAL or the archive.</summary>
     Task<IReadOnlyList<WalLandmark>> ReadLandmarksAsync(WalSpan span, ulong segment, CancellationToken cancellationToken);
 
+    /// <summary>Reads the WAL of one database system without the directory of the copy, which another recovery may use.</summary>
+    /// <param name="readUnarchived">Returns the segment with this name from a node; null to take it from the archive.</param>
+    IWalScan OpenWalScan(Func<string, CancellationToken, Task<byte[]?>> readUnarchived);
+
     /// <summary>Surveys the node's own server.</summary>
     Task<DataSurvey> SurveyDataAsync(CancellationToken cancellationToken);
 
@@ -45,13 +49,20 @@ internal interface IServerRestore
     /// Replaces the stopped server's data directory with the copy that <see cref="IRestoredCopy.PrepareAsync"/> has prepared, and keeps
     /// the old one. Safe to repeat after a crash.
     /// </summary>
-    Task InstallAsync(string restoreId, CancellationToken cancellationToken);
+    Task InstallAsync(RestoreRecord restore, CancellationToken cancellationToken);
 
     /// <summary>True when <see cref="RemoveReplaced"/> would find a directory; null when the disk cannot be read.</summary>
     bool? HasReplaced();
 
     /// <summary>Removes the data directories that restores have replaced, and returns their paths.</summary>
     IReadOnlyList<string> RemoveReplaced();
+}
+
+/// <summary>Disposing removes the fetched segments.</summary>
+internal interface IWalScan : IDisposable
+{
+    /// <summary>The landmarks that begin in a segment, in order.</summary>
+    Task<IReadOnlyList<WalLandmark>> ReadLandmarksAsync(WalSpan span, ulong segment, CancellationToken cancellationToken);
 }
 
 /// <summary>A restored copy and its temporary server. Disposing stops the server and removes the files.</summary>

@@ -28,11 +28,14 @@ internal sealed record RecoveryOrder(string Id, string Purpose)
 
     public string? RestorePoint { get; init; }
 
-    /// <summary>Null for the cluster's current timeline.</summary>
+    /// <summary>Null for the timeline that <see cref="RouteSearch"/> finds.</summary>
     public int? Timeline { get; init; }
 
     /// <summary>Null for the newest backup before the target.</summary>
     public string? Label { get; init; }
+
+    /// <summary>The backup that the plan has named. Unlike <see cref="Label"/>, it changes neither the target nor its checks.</summary>
+    public string? PlannedLabel { get; init; }
 
     /// <summary>Null for the system of <see cref="Label"/>, or else the newest one of the stanza.</summary>
     public string? SystemIdentifier { get; init; }
@@ -48,6 +51,9 @@ internal sealed record RecoveryOrder(string Id, string Purpose)
 
     /// <summary>True when the target is the data that the restore before this one has replaced.</summary>
     public bool? IsUndo { get; init; }
+
+    public bool HasTargetOf(RecoveryOrder other) =>
+        (Time, Lsn, RestorePoint, Timeline, Label) == (other.Time, other.Lsn, other.RestorePoint, other.Timeline, other.Label);
 }
 
 /// <summary>The recovery that an agent runs, or ran last. An agent runs one at a time.</summary>
@@ -102,6 +108,9 @@ internal sealed record RestoreRecord(string Id, string Node, int Timeline, strin
 
     /// <summary>The recovery that has produced the restored data; null from 0.3.0 or earlier.</summary>
     public RecoveryOrder? Order { get; init; }
+
+    /// <summary>See <see cref="RestoredServer.ReachedAt"/>. Null from 0.4.0 or earlier.</summary>
+    public DateTimeOffset? ReachedAt { get; init; }
 
     string IDataReplacement.Cause => "the cluster was restored from a backup";
 

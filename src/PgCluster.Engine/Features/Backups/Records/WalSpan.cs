@@ -28,6 +28,9 @@ internal enum LandmarkKind
     Abort,
     RestorePoint,
 
+    /// <summary>The first record of a timeline that a standby has begun.</summary>
+    Promotion,
+
     /// <summary>A change that stays even if its transaction never commits.</summary>
     Irreversible,
     NewTablespace,

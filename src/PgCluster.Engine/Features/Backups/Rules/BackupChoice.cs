@@ -9,8 +9,25 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
     public long Bytes => Backup.DatabaseBytes + WalBytes;
 
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: no backup reaches the target.</exception>
-    public static BackupChoice For(RecoveryOrder order, BackupSurvey survey) =>
-        Find(order, survey) ?? throw Refusal(order, survey, IsLatest(order) ? RangesOf(order, survey).LastOrDefault() : null);
+    public static BackupChoice For(RecoveryOrder order, BackupSurvey survey)
+    {
+        var choice = Find(order, survey) ?? throw Refusal(order, survey, IsLatest(order) ? RangesOf(order, survey).LastOrDefault() : null);
+        if (order is not { PlannedLabel: { } planned, RestorePoint: null })
+        {
+            return choice;
+        }
+
+        // A backup may have ended or expired since the plan.
+        if (!choice.Range.Backups.Contains(planned) || Find(order with { Label = planned }, survey) is not { } confirmed)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"the planned backup {planned} no longer reaches the target")
+            {
+                Remedy = "repeat the command",
+            };
+        }
+
+        return confirmed;
+    }
 
     /// <summary>Null when no backup reaches the target.</summary>
     public static BackupChoice? Find(RecoveryOrder order, BackupSurvey survey)
@@ -56,8 +73,9 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
             : last is { MissingSegment: { } missing } && order.Label is null
                 ? ($"the end of the WAL cannot be reached, because segment {missing} is missing from the archive",
                     $"specify the backup {last.Backups[^1]} to restore the WAL up to the gap, or run Backup-PgCluster")
-            : ($"no backup{(order.Label is null ? "" : $" named {order.Label}")} reaches the target",
-                "choose a target within a range; for a range of an abandoned timeline, also specify that timeline"
+            : ($"no backup{(order.Label is null ? "" : $" named {order.Label}")} reaches the target"
+                    + (order.Timeline is { } timeline ? string.Create(CultureInfo.InvariantCulture, $" on timeline {timeline}") : ""),
+                "choose a target within a range, or specify the timeline of a range that has this target"
                     + (survey.Former is [_, ..] ? "; for a range of another major version, specify a time or one of its backups" : ""));
         var ranges = survey.Systems.SelectMany(system => system.Ranges, (system, range) => string.Create(
             CultureInfo.InvariantCulture,

@@ -1,0 +1,161 @@
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>
+/// Finds the timeline that served the clients at a time. PostgreSQL's default is the newest one, which silently lacks every commit between
+/// its fork and its start.
+/// </summary>
+/// <remarks>
+/// Timeline 1 runs until 14:30, when a restore to 14:00 replaces it with timeline 2. Both can be recovered to 14:15, but timeline 2 then
+/// has the data of 14:00. The search therefore goes back from the current timeline, through each change that happened after the time.
+/// </remarks>
+/// <param name="view">One database system.</param>
+internal sealed class LiveTimelineSearch(RepositoryView view, Func<WalSpan, ulong, Task<IReadOnlyList<WalLandmark>>> read)
+{
+    private IReadOnlyList<RestorableRange> Ranges => view.Survey.Ranges;
+
+    /// <summary>The timeline to follow; null for the current one.</summary>
+    public async Task<int?> FindAsync(DateTimeOffset time)
+    {
+        if (Ranges.All(range => range.IsCurrent) || Ranges.All(range => time < range.From))
+        {
+            return null;
+        }
+
+        var current = Ranges.FirstOrDefault(range => range.IsCurrent)?.Timeline ?? NewestBelow(int.MaxValue);
+        var line = LineThrough(await FindLiveAsync(current, time));
+        return line == current || await HaveSameDataAsync(line, current, time) ? null : line;
+    }
+
+    private async Task<int> FindLiveAsync(int current, DateTimeOffset time)
+    {
+        var live = current;
+        var timeline = current;
+        while (timeline > 1 && !HasBackupBefore(timeline, time))
+        {
+            var change = await FindChangeAsync(timeline);
+            if (change.At <= time)
+            {
+                break;
+            }
+
+            // After a failover, the later timeline is also right for the outage, which no WAL of the former one covers.
+            if (!change.IsFailover || (change.At is not null && Covers(change.Replaced, time)))
+            {
+                live = change.Replaced;
+            }
+
+            timeline = change.Replaced;
+        }
+
+        return live;
+    }
+
+    private async Task<Change> FindChangeAsync(int timeline)
+    {
+        var previous = NewestBelow(timeline);
+        if (view.NoteOf(timeline) is { } note)
+        {
+            var isKnown = note.Replaced > 0 && note.Replaced < timeline;
+            return new(isKnown ? NewestBelow(note.Replaced + 1) : previous, note.At, IsFailover: false);
+        }
+
+        var history = view.HistoryOf(timeline);
+        var parent = history.Switches is [.., var last] ? Math.Min(last.Timeline, previous) : previous;
+        if (parent == previous && !IsAbandoned(parent))
+        {
+            return new(parent, null, IsFailover: true);
+        }
+
+        var first = await FindFirstAsync(timeline, history.BeginOf(timeline), LandmarkKind.Promotion, LandmarkKind.Commit);
+        if (first is null or { Kind: LandmarkKind.Promotion })
+        {
+            return new(parent, first?.Time ?? DateTimeOffset.MaxValue, IsFailover: true);
+        }
+
+        // A restore without a note. The first commit is that of its side server, beside which the old primary may have continued.
+        var lastReplaced = await FindLastCommitAsync(previous);
+        return new(previous, lastReplaced?.Time > first.Time ? lastReplaced.Time : first.Time, IsFailover: false);
+    }
+
+    private async Task<WalLandmark?> FindLastCommitAsync(int timeline)
+    {
+        if (Ranges.LastOrDefault(range => range.Timeline == timeline) is not { } last)
+        {
+            return null;
+        }
+
+        var span = view.SpanOf(view.HistoryOf(timeline), Lsn.Parse(last.FromLsn)) with { End = Lsn.Parse(last.ToLsn) };
+        return await new TargetSearch(span, segment => read(span, segment)).FindAsync(LandmarkKind.Commit, null, newest: true);
+    }
+
+    /// <summary>A timeline that another one continues to its end has no range of its own.</summary>
+    private int LineThrough(int timeline)
+    {
+        if (Ranges.Any(range => range.Timeline == timeline))
+        {
+            return timeline;
+        }
+
+        var continuations =
+            from range in Ranges
+            from ended in view.HistoryOf(range.Timeline).Switches
+            where ended.Timeline == timeline
+            orderby ended.Lsn, range.Timeline
+            select range.Timeline;
+        return continuations.LastOrDefault(timeline);
+    }
+
+    private async Task<bool> HaveSameDataAsync(int one, int other, DateTimeOffset time)
+    {
+        if (view.HistoryOf(one).ForkFrom(view.HistoryOf(other))?.Lsn is not { } fork)
+        {
+            return false;
+        }
+
+        foreach (var timeline in new[] { one, other })
+        {
+            if (RangeWith(timeline, fork) is null || (await FindFirstAsync(timeline, fork, LandmarkKind.Commit))?.Time < time)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Null when the available WAL has no such landmark.</summary>
+    private async Task<WalLandmark?> FindFirstAsync(int timeline, Lsn begin, params LandmarkKind[] kinds)
+    {
+        var span = view.SpanOf(view.HistoryOf(timeline), begin);
+        foreach (var segment in span.Segments)
+        {
+            if ((await read(span, segment)).FirstOrDefault(mark => mark.Lsn >= begin && kinds.Contains(mark.Kind)) is { } found)
+            {
+                return found;
+            }
+        }
+
+        return null;
+    }
+
+    private RestorableRange? RangeWith(int timeline, Lsn position) => Ranges.FirstOrDefault(range =>
+        range.Timeline == timeline && Lsn.Parse(range.FromLsn) <= position && position < Lsn.Parse(range.ToLsn));
+
+    /// <summary>Only the leader takes backups. Their times have whole seconds.</summary>
+    private bool HasBackupBefore(int timeline, DateTimeOffset time) =>
+        view.Survey.Backups.Any(backup => backup.Timeline == timeline && backup.StartedAt.AddSeconds(1) <= time);
+
+    private bool IsAbandoned(int timeline) => Ranges.Any(range => range.Timeline == timeline && !range.IsCurrent);
+
+    private bool Covers(int timeline, DateTimeOffset time) =>
+        Ranges.Any(range => range.Timeline == timeline && range.From <= time && time < range.To.AddSeconds(1));
+
+    /// <summary>The history file of a skipped timeline has no switches.</summary>
+    private int NewestBelow(int timeline) => view.Catalog.Histories
+        .Where(history => history.Timeline < timeline && history.Switches.Count > 0)
+        .Select(history => history.Timeline).DefaultIfEmpty(1).Max();
+
+    /// <param name="Replaced">The timeline that served the clients before. It has a lower number.</param>
+    /// <param name="At">Null for a failover that kept all WAL, whose time does not matter.</param>
+    private sealed record Change(int Replaced, DateTimeOffset? At, bool IsFailover);
+}

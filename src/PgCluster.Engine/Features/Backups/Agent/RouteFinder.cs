@@ -1,0 +1,74 @@
+using PgCluster.Engine.Node;
+
+namespace PgCluster.Engine.Features.Backups;
+
+/// <summary>Runs a <see cref="RouteSearch"/> on the WAL of the archive and of all nodes, for a plan and again for its recovery.</summary>
+internal sealed class RouteFinder(NodeContext node, Action<string> report)
+{
+    // An old restore point can take hours to find. Only the recovery waits for that, because it shows its progress.
+    private static readonly TimeSpan PointTimeout = TimeSpan.FromMinutes(1);
+
+    /// <param name="stanza">All database systems.</param>
+    public async Task<RecoveryRoute> PlanAsync(RecoveryOrder order, RepositoryView stanza, CancellationToken cancellationToken)
+    {
+        var resolved = SystemChoice.Resolve(order, stanza.Survey);
+        var system = stanza.For(resolved);
+        if (order.RestorePoint is not null)
+        {
+            return await TryFindPointAsync(resolved, system, cancellationToken);
+        }
+
+        var route = await FindAsync(resolved, system, cancellationToken);
+        if (order is not { Time: not null, Label: null } || BackupChoice.Find(route.ApplyTo(resolved), system.Survey) is not null)
+        {
+            return route;
+        }
+
+        // A restore to before a major upgrade has abandoned the system that ran since that upgrade.
+        foreach (var former in (stanza.Survey.Former ?? []).Reverse().Where(one => BackupChoice.Find(order, one) is not null))
+        {
+            var named = order with { SystemIdentifier = former.SystemIdentifier };
+            var other = await FindAsync(named, stanza.For(named), cancellationToken);
+            if (BackupChoice.Find(other.ApplyTo(named), former) is not null)
+            {
+                return other with { SystemIdentifier = former.SystemIdentifier };
+            }
+        }
+
+        return route;
+    }
+
+    /// <param name="system">The order's database system.</param>
+    public async Task<RecoveryRoute> FindAsync(RecoveryOrder order, RepositoryView system, CancellationToken cancellationToken)
+    {
+        IWalScan? scan = null;
+        try
+        {
+            return await new RouteSearch(system, ReadAsync).FindAsync(order);
+        }
+        finally
+        {
+            scan?.Dispose();
+        }
+
+        Task<IReadOnlyList<WalLandmark>> ReadAsync(WalSpan span, ulong segment)
+        {
+            report($"searching the WAL for the target, at {new Lsn(segment * span.SegmentBytes)}");
+            scan ??= node.Backups.Restore.OpenWalScan((name, token) => new WalCollector(node).TryReadAsync(system.Unarchived, name, token));
+            return scan.ReadLandmarksAsync(span, segment, cancellationToken);
+        }
+    }
+
+    private async Task<RecoveryRoute> TryFindPointAsync(RecoveryOrder order, RepositoryView system, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(PointTimeout, node.Time, cancellationToken);
+        try
+        {
+            return await FindAsync(order, system, limit.Token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return new();
+        }
+    }
+}
