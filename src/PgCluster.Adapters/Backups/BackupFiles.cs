@@ -46,13 +46,16 @@ internal sealed class BackupFiles(ServerInstance server, PgBackRest engine)
             DurableFile.Write(Path.Combine(data.Copy, VersionFile), "", ServerInstance.PrivateFile, server.Owner);
         }
 
+        // The caller has chosen this backup with its damage.
+        var tolerance = backup.HasDamagedPages ? await new PageChecksumOption(engine).DisableAsync(cancellationToken) : [];
+
         // Since version 2.55, pgBackRest refuses a backup outside the history of the target timeline, which defaults to the latest.
         // It also clears the spool directory, in which the node's archiver has its acknowledgments.
         await engine.CopyAsync(
             data.Work,
             [
                 "--pg1-path=" + data.Copy, "--set=" + backup.Label, "--type=default", "--target-timeline=current", "--no-link-all",
-                "--spool-path=" + data.Work, isDelta ? "--delta" : "--no-delta",
+                "--spool-path=" + data.Work, isDelta ? "--delta" : "--no-delta", .. tolerance,
                 .. places.Where(place => place.IsTablespace)
                     .Select(place => $"--tablespace-map={Path.GetFileName(place.Link)}={place.Copy}"),
                 "restore",

@@ -100,6 +100,9 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
 
         string[] retention = [.. catalog.Repositories.Select(key => $"repo{key}-retention-full")
             .Where(name => engine.HasGeneratedConfig && engine.Config.Option(name) is null).Select(name => $"--{name}={fullBackups}")];
+
+        // The agent's own retention already keeps the last intact backup.
+        retention = [.. retention, .. engine.Config.HasOwnRetention ? [] : await TolerateDamageAsync(catalog, cancellationToken)];
         if (MustKeepWal(catalog))
         {
             await engine.ExpireAsync(
@@ -117,7 +120,7 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
         await engine.ExpireAsync(["--set=" + backup.Label, .. Retention(MustKeepWal(catalog) ? All : left)], cancellationToken);
         if (MustKeepWal(catalog) && !MustKeepWal(await CatalogReader.ReadAsync(engine, CatalogDepth.Backups, cancellationToken)))
         {
-            await engine.ExpireAsync([.. Retention(left)], cancellationToken);
+            await engine.ExpireAsync([.. Retention(left), .. await TolerateDamageAsync(catalog, cancellationToken)], cancellationToken);
         }
 
         IEnumerable<string> Retention(int wal) =>
@@ -150,6 +153,11 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
     private static bool MustKeepWal(BackupCatalog catalog) => catalog.Systems.Any(system => system.HasSplitWal);
 
     private static string NoteOf(StanzaOwner owner) => CatalogReader.Note(CatalogReader.OwnerAnnotation, owner.ToJson());
+
+    private async Task<string[]> TolerateDamageAsync(BackupCatalog catalog, CancellationToken cancellationToken) =>
+        catalog.Systems.Any(system => system.Backups.Any(backup => backup.HasDamagedPages))
+            ? await new PageChecksumOption(engine).DisableAsync(cancellationToken)
+            : [];
 
     private async Task CopyAsync(string[] arguments, Action<int> progress, CancellationToken cancellationToken)
     {

@@ -79,8 +79,17 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
         QueryTimeout, cancellationToken);
 
     /// <summary>The removal of a large backup and its WAL from an object store takes long.</summary>
-    internal Task ExpireAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
-        RunAsync(Command([.. arguments, "expire"], "warn"), TimeSpan.FromHours(1), cancellationToken);
+    internal async Task ExpireAsync(IReadOnlyList<string> arguments, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await RunAsync(Command([.. arguments, "expire"], "warn"), TimeSpan.FromHours(1), cancellationToken);
+        }
+        catch (PgClusterException e) when (PageChecksumOption.ExplainExpiry(e) is { } explained)
+        {
+            throw explained;
+        }
+    }
 
     /// <summary>Runs a backup or a restore without a timeout.</summary>
     /// <param name="task">Identifies the process for <see cref="KillLeftoversAsync"/>.</param>

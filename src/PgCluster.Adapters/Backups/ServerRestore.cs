@@ -25,6 +25,9 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
     public Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken) =>
         new BackupVersion(server, major).RequireAsync(asOwnServer, cancellationToken);
 
+    public Task<bool> RefusesDamagedPagesAsync(CancellationToken cancellationToken) =>
+        new PageChecksumOption(engine).RefusesRestoreAsync(cancellationToken);
+
     public async Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken) => _files.Reserve(
         $"the restore of {backup.Label}", backup.DatabaseBytes - (isInPlace ? _relations.Bytes : 0),
         _places.Create(backup.Label, await CatalogReader.ReadTablespacesAsync(engine, backup.Label, cancellationToken)));

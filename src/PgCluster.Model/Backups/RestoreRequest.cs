@@ -12,7 +12,7 @@ public sealed record RestoreRequest
     /// <summary>The timeline whose history is restored; null for the one that was live at the target.</summary>
     public int? Timeline { get; init; }
 
-    /// <summary>The backup to start from; null for the newest one before the target.</summary>
+    /// <summary>The backup to start from; null for the newest one before the target, preferably without damaged pages.</summary>
     public string? Label { get; init; }
 
     /// <summary>True to leave the cluster as it is, and to start a read-only server beside it.</summary>
@@ -27,7 +27,7 @@ public sealed record RestoreRequest
     /// <summary>True to restore over the files of the node's own server, so that no disk needs space for a second copy.</summary>
     public bool InPlace { get; init; }
 
-    /// <summary>True to replace the cluster although a check of the restored data has failed.</summary>
+    /// <summary>True to replace the cluster although a check of the backup or the restored data has failed.</summary>
     public bool Force { get; init; }
 
     /// <summary>The reason, for the history.</summary>

@@ -18,6 +18,8 @@ internal sealed class RestorePort(ServerAccess access, Repository repository) : 
 
     public Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken) => Task.CompletedTask;
 
+    public Task<bool> RefusesDamagedPagesAsync(CancellationToken cancellationToken) => Task.FromResult(false);
+
     public Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken) => Task.CompletedTask;
 
     public Task TakeOwnFilesAsync(CancellationToken cancellationToken) => throw new NotSupportedException();

@@ -23,6 +23,8 @@ public sealed class ServerPackagesTests
     [InlineData("2.46-1", 15, 16, false)]
     [InlineData("2.54.2-1.pgdg120+1", 17, 18, true)]
     [InlineData("1:2.55.0-1", 17, 18, false)]
+    [InlineData("2.58.0-1", 18, 19, true)]
+    [InlineData("2.59.0-1", 18, 19, false)]
     [InlineData("2.45-1", 18, 18, false)]
     public void The_backup_engine_is_upgraded_only_for_a_new_version(string engine, int data, int version, bool isOutdated) =>
         Assert.Equal(isOutdated, new ServerPackages(Packages($"pgbackrest={engine}"), data, version).Outdated.Count > 0);

@@ -30,7 +30,7 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
     [ValidateRange(1, int.MaxValue)]
     public int? Timeline { get; set; }
 
-    /// <summary>The backup to start from. The default is the newest one before the target.</summary>
+    /// <summary>The backup to start from. The default is the newest one before the target, preferably without damaged pages.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
     public string? Label { get; set; }
@@ -60,7 +60,7 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
     [Parameter]
     public SwitchParameter InPlace { get; set; }
 
-    /// <summary>Replaces the cluster although a check of the restored data has failed. It does not skip the confirmation.</summary>
+    /// <summary>Replaces the cluster although a check of the backup or the restored data has failed. It does not skip the confirmation.</summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

@@ -42,7 +42,7 @@ internal static class BackupCheckup
                     "correct that; the leader retries every 30 s")),
                 BackupHealth.Expiry(
                     records.Hold, [.. view.Nodes.Select(node => new RepositoryUser(node.Name, node.Backup, node.Node.Job))],
-                    view.Primary?.Backup?.ExpiryError, cluster.Time.GetUtcNow()),
+                    view.Primary?.Backup?.ExpiryError, cluster.Time.GetUtcNow(), view.Primary?.Backup?.ExpiryRemedy),
             ];
         }
         catch (PgClusterException e)

@@ -14,7 +14,14 @@ internal sealed class BackupCommands(NodeContext node, NodeRecovery recovery) : 
         var route = order is null ? null : await new RouteFinder(node, _ => { }).PlanAsync(order, view, cancellationToken);
         var (data, error) = await PointInTimeRecovery.SurveyCurrentAsync(node, cancellationToken);
         var findings = data is null ? [RestoreFindings.Unknown(error)] : RestoreFindings.OfCurrent(data);
-        return view.Survey with { Checks = [.. view.Survey.Checks!, .. findings], Manifest = view.Catalog.Manifest, Route = route };
+        var hasDamage = view.Survey.Systems.Any(system => system.Backups.Any(backup => backup.HasDamagedPages));
+        return view.Survey with
+        {
+            Checks = [.. view.Survey.Checks!, .. findings],
+            Manifest = view.Catalog.Manifest,
+            Route = route,
+            RefusesDamagedPages = hasDamage && await node.Backups.Restore.RefusesDamagedPagesAsync(cancellationToken),
+        };
     }
 
     public Task<IReadOnlyList<WalSource>> ListWalAsync(CancellationToken cancellationToken) => Task.FromResult(node.Backups.Wal.List());

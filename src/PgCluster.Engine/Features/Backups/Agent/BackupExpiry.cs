@@ -55,19 +55,22 @@ internal sealed partial class BackupExpiry(NodeContext node)
             var view = await RepositoryReader.ReadAsync(node, [], announced.Token);
             var (catalog, config) = (view.Unarchived.Catalog, node.Config.Backup);
             var kept = ExpiryRule.FullBackupsToKeep(config, catalog, node.Cluster, node.Restore, node.Time.GetUtcNow());
+            var intact = kept is null || config.HasOwnRetention ? null : DamagedPages.LastIntact(catalog, kept.Value);
+            kept = intact?.Kept ?? kept;
             if (kept is { } count)
             {
                 await node.Backups.Repository.ExpireAsync(catalog, count, announced.Token);
             }
 
             (_retry, _logged) = (null, null);
-            node.BackupWork.UpdateBackupState(state => state with { ExpiryError = null });
+            ReportKept(intact?.Backup);
             return (true, kept < catalog.FullBackupsOfAllSystems || config.HasOwnRetention ? null : view.Survey);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             _retry = (node.Lease.Term, node.Time.GetTimestamp(), BackupHealth.SurveyInterval);
-            node.BackupWork.UpdateBackupState(state => state with { ExpiryError = e.Message });
+            var remedy = (e as PgClusterException)?.Remedy;
+            node.BackupWork.UpdateBackupState(state => state with { ExpiryError = e.Message, ExpiryRemedy = remedy });
             LogFailed(node.Logger, e.Message);
             return (true, null);
         }
@@ -89,6 +92,21 @@ internal sealed partial class BackupExpiry(NodeContext node)
             ? node.Backups.Repository.RemoveAsync(
                 catalog, catalog.Systems.SelectMany(system => system.Backups).First(one => one.Label == confirmed[0]), announced.Token)
             : throw new PgClusterException(Reason.PreflightFailed, $"no backup was removed, because {obstacle}"));
+    }
+
+    /// <param name="intact">The backup that is kept beyond the retention; null for none.</param>
+    private void ReportKept(ClusterBackup? intact)
+    {
+        if (intact is null)
+        {
+            node.BackupWork.UpdateBackupState(state => state with { ExpiryError = null, ExpiryRemedy = null });
+            return;
+        }
+
+        var cause = $"every full backup after {intact.Label} has pages with an invalid checksum";
+        var remedy = $"repair what pg_amcheck finds, and take a full backup; to give up the intact one, run Remove-PgBackup {intact.Label}";
+        node.BackupWork.UpdateBackupState(state => state with { ExpiryError = cause, ExpiryRemedy = remedy });
+        LogFailed(node.Logger, cause);
     }
 
     private async Task AnnounceAsync(IStoreLease lease, CancellationToken cancellationToken)

@@ -9,6 +9,7 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(15);
 
     private bool _endsEarly;
+    private PreflightCheck? _backupCheck;
 
     private NodeContext Node => owner.Node;
 
@@ -99,6 +100,7 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
             };
         }
 
+        await CheckBackupAsync(choice.Backup, view.Survey);
         var span = view.SpanOf(choice);
         report("collecting the WAL that is not archived");
         await new WalCollector(Node).CollectAsync(view.Unarchived, [.. view.Unarchived.Within(span)], cancellationToken);
@@ -116,6 +118,17 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
         return copy;
     }
 
+    /// <summary>Refuses before a restore in place has taken any file. A test reads the damaged pages to report them.</summary>
+    private async Task CheckBackupAsync(ClusterBackup backup, BackupSurvey system)
+    {
+        var isRefused = backup.HasDamagedPages && await Restore.RefusesDamagedPagesAsync(cancellationToken);
+        _backupCheck = DamagedPages.OfRestore(backup, system, isRefused);
+        if (isRefused && order is { Purpose: RecoveryPurposes.Restore, AcceptsDamagedPages: not true })
+        {
+            throw new PgClusterException(_backupCheck.Reason, _backupCheck.Evidence) { Remedy = _backupCheck.Remedy };
+        }
+    }
+
     /// <summary>The replay of CREATE TABLESPACE uses the recorded path, and would write into the files of the node's own server.</summary>
     private async Task RefuseNewTablespaceAsync(RepositoryView view, BackupChoice choice, Lsn target)
     {
@@ -130,7 +143,7 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
             throw new PgClusterException(
                 Reason.PreflightFailed, $"a tablespace was created at {created.Lsn}, between backup {choice.Backup.Label} and the target")
             {
-                Remedy = $"restore to {created.Lsn} or earlier, or to a time after the next backup",
+                Remedy = $"restore to {created.Lsn} or earlier, or from a later backup with -Label",
             };
         }
     }
@@ -158,7 +171,7 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
 
     private async Task<List<PreflightCheck>> CheckSourceAsync(RepositoryView before)
     {
-        List<PreflightCheck> checks = [];
+        List<PreflightCheck> checks = [_backupCheck!];
         if (_endsEarly)
         {
             checks.Add(new("RestoreTarget", CheckStatus.Failed, "the available WAL ends before the target, so commits may be missing",

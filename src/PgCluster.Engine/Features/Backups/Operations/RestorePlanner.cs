@@ -58,6 +58,7 @@ internal sealed class RestorePlanner(ClusterScope cluster, RestoreRequest reques
             .. RestoreChecks.OfRoute(order, survey, choice),
             .. versions is null ? None : await versions.RunAsync(view, node.Name, cancellationToken),
             .. server is null ? survey.Checks ?? [] : server.Checks.Select(Waived),
+            .. server is null ? [Waived(DamagedPages.OfRestore(choice.Backup, system, survey.RefusesDamagedPages == true))] : None,
             .. server is not null && order is { Time: null, Lsn: null, RestorePoint: null, Timeline: null, SystemIdentifier: null }
                 ? [Outdated(server)]
                 : None,

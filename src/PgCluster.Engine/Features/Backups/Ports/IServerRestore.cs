@@ -18,6 +18,12 @@ internal interface IServerRestore
     /// <inheritdoc cref="IBackupAgent.RequireVersionAsync"/>
     Task RequireVersionAsync(int major, bool asOwnServer, CancellationToken cancellationToken);
 
+    /// <summary>
+    /// True when pgBackRest treats a page with an invalid checksum as an error. <see cref="RecoverAsync"/> overrides that, so its caller
+    /// needs the operator's consent.
+    /// </summary>
+    Task<bool> RefusesDamagedPagesAsync(CancellationToken cancellationToken);
+
     /// <summary>Creates the directories of the copy, and verifies their free space.</summary>
     Task ReserveAsync(ClusterBackup backup, bool isInPlace, CancellationToken cancellationToken);
 

@@ -94,6 +94,9 @@ internal sealed record BackupSurvey(
     /// <summary>The agent's checks for the plan of a restore; null in any other survey.</summary>
     public IReadOnlyList<PreflightCheck>? Checks { get; init; }
 
+    /// <summary>See <see cref="IServerRestore.RefusesDamagedPagesAsync"/>. Only in the survey for a restore.</summary>
+    public bool? RefusesDamagedPages { get; init; }
+
     /// <summary>The route to the target of a planned restore; null in any other survey, and from 0.4.0 or earlier.</summary>
     public RecoveryRoute? Route { get; init; }
 

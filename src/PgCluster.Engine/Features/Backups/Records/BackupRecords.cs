@@ -82,6 +82,9 @@ internal sealed record NodeBackupState
     /// <summary>Why this node's last removal of expired backups failed; null when it succeeded.</summary>
     public string? ExpiryError { get; init; }
 
+    /// <summary>The remedy for <see cref="ExpiryError"/>; null when the agent knows none.</summary>
+    public string? ExpiryRemedy { get; init; }
+
     /// <summary>Why this node, as the leader, could not store the <see cref="ClusterManifest"/>; null when it could.</summary>
     public string? ManifestError { get; init; }
 

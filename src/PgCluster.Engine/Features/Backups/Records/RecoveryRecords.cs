@@ -31,7 +31,7 @@ internal sealed record RecoveryOrder(string Id, string Purpose)
     /// <summary>Null for the timeline that <see cref="RouteSearch"/> finds.</summary>
     public int? Timeline { get; init; }
 
-    /// <summary>Null for the newest backup before the target.</summary>
+    /// <summary>Null for the backup that <see cref="BackupChoice"/> prefers.</summary>
     public string? Label { get; init; }
 
     /// <summary>The backup that the plan has named. Unlike <see cref="Label"/>, it changes neither the target nor its checks.</summary>
@@ -42,6 +42,9 @@ internal sealed record RecoveryOrder(string Id, string Purpose)
 
     /// <summary>True to stop the node's own server, and to restore over its files.</summary>
     public bool IsInPlace { get; init; }
+
+    /// <summary>True to restore a backup with damaged pages, even if pgBackRest would refuse it.</summary>
+    public bool? AcceptsDamagedPages { get; init; }
 
     /// <summary>See <see cref="LossEvent.Timeline"/>.</summary>
     public int? LossTimeline { get; init; }

@@ -42,12 +42,26 @@ internal sealed record BackupChoice(ClusterBackup Backup, RestorableRange Range,
             return null;
         }
 
-        // The search for a restore point goes back as far as the oldest backup.
-        var (chosenRange, chosen) = order.RestorePoint is null ? candidates[^1] : candidates[0];
+        var chosen = Choose(order, [.. candidates.Select(one => one.backup)], survey);
+        var chosenRange = candidates.Last(one => one.backup == chosen).range;
         var next = order.Time is null
             ? null
             : survey.Backups.FirstOrDefault(b => chosenRange.Backups.Contains(b.Label) && !Precedes(b, order));
         return new(chosen, chosenRange, Lsn.Parse(chosen.StartLsn).BytesBehind(order.Lsn ?? Lsn.Parse(next?.StopLsn ?? chosenRange.ToLsn)));
+    }
+
+    /// <param name="candidates">Oldest first.</param>
+    private static ClusterBackup Choose(RecoveryOrder order, ClusterBackup[] candidates, BackupSurvey survey)
+    {
+        // The search for a restore point goes back as far as the oldest backup.
+        if (order.RestorePoint is not null)
+        {
+            return candidates[0];
+        }
+
+        // A test must find the damage, not avoid it.
+        var isTest = order.Purpose is RecoveryPurposes.Test or RecoveryPurposes.ScriptedTest or RecoveryPurposes.ScheduledTest;
+        return isTest ? candidates[^1] : DamagedPages.Prefer(candidates, survey.Backups);
     }
 
     private static bool IsLatest(RecoveryOrder order) => order is { Time: null, Lsn: null, RestorePoint: null };

@@ -75,7 +75,8 @@ internal static class BackupHealth
         }
     }
 
-    public static PreflightCheck Expiry(RestoreHold? restore, IReadOnlyList<RepositoryUser> nodes, string? error, DateTimeOffset now)
+    public static PreflightCheck Expiry(
+        RestoreHold? restore, IReadOnlyList<RepositoryUser> nodes, string? error, DateTimeOffset now, string? remedy = null)
     {
         const string Name = "BackupExpiry";
         var hold = ExpiryRule.FindHold(restore, nodes);
@@ -86,8 +87,9 @@ internal static class BackupHealth
                 "verify that you have the data that you need, and then run Complete-PgClusterRestore"),
             ExpiryHoldKind.Unknown =>
                 new(Name, CheckStatus.Warning, evidence, "start or upgrade that agent, or remove the node") { Node = hold.Node },
-            _ when error is not null =>
-                new(Name, CheckStatus.Warning, $"could not remove the expired backups: {error}", "check the access to the repository"),
+            _ when error is not null => new(
+                Name, CheckStatus.Warning, $"could not remove the expired backups: {error}",
+                remedy ?? "check the access to the repository"),
             _ => new(Name, CheckStatus.Passed, evidence),
         };
     }

@@ -59,6 +59,7 @@ internal static class RestoreRule
         return catalog.SystemIdentifier == upstream.SystemIdentifier && range is { MissingSegment: null }
             && Lsn.Parse(range.ToLsn) >= upstream.OldestWal
             && catalog.Backups.First(one => one.Label == range.Backups[^1]) is var backup && backup.Timeline == upstream.History.Timeline
+            && !backup.HasDamagedPages
             && Lsn.Parse(backup.StopLsn).BytesBehind(upstream.Position) <= Math.Max(backup.DatabaseBytes, ShortReplay)
             ? backup
             : null;

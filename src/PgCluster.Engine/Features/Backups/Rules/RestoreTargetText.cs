@@ -16,6 +16,7 @@ internal static class RestoreTargetText
         var order = new RecoveryOrder(id, RecoveryPurposes.Restore)
         {
             Timeline = request.Timeline, Label = request.Label, IsInPlace = request.InPlace, IsUndo = request.Undo ? true : null,
+            AcceptsDamagedPages = request.Force || request.SideServer ? true : null,
         };
         var text = request.To?.Trim().Trim(Wrapping).Trim();
         return (text, request.RestorePoint) switch
