@@ -21,6 +21,11 @@ internal sealed class RelationFiles(ServerInstance server)
 
         if (work.Phase == RewindPhase.None)
         {
+            if (!Directory.Exists(data))
+            {
+                PrivateDirectory.Create(data, server.Owner);
+            }
+
             server.RememberConfigFile();
             work.Create(server.Owner);
             NodeFiles.Copy(data, NodeFiles.Find(data), work.OwnFiles, server.Owner);

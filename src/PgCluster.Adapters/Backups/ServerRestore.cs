@@ -41,6 +41,11 @@ internal sealed class ServerRestore(ServerInstance server, ServerSettings settin
     public async Task<IRestoredCopy> RecoverAsync(RecoveryPlan plan, Action<string> progress, CancellationToken cancellationToken)
     {
         await RestoreFilesAsync(plan.Backup, progress, cancellationToken);
+        if (plan.Purpose == RecoveryPurposes.Restore)
+        {
+            await new ConfigurationRemains(server).SetAsideIfUnusableAsync(cancellationToken);
+        }
+
         var access = plan.Purpose is RecoveryPurposes.Restore or RecoveryPurposes.ScriptedTest
             ? await SideServerAccess.ReadAsync(
                 server.ConfiguredFor(_places.Data.Copy), plan.Purpose == RecoveryPurposes.Restore, cancellationToken)

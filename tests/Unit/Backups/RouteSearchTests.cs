@@ -47,7 +47,7 @@ public sealed class RouteSearchTests
         Assert.Equal(timeline, (await FindAsync(Order with { Time = Epoch.AddHours(hour) })).Timeline);
     }
 
-    /// <summary>A failover that lost commits, or a restore by version 0.4.0. Timeline 2 is of a standby that was promoted manually.</summary>
+    /// <summary>A failover that lost commits, or a restore by version 0.4.0. Timeline 2 is of a manually promoted standby.</summary>
     [Theory]
     [InlineData(true, 3.5, null)]
     [InlineData(true, 6.5, 1)]

@@ -54,12 +54,20 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
                 Environment = new Dictionary<string, string?> { ["LC_ALL"] = "C" },
             },
             Reason.PostgresUnavailable, ProgramTimeout, time, cancellationToken);
-        return ParseText(output);
+
+        // pg_controldata only warns of a wrong checksum. A torn read does not repeat, so the file is read again.
+        return HasWrongChecksum(await File.ReadAllBytesAsync(path, cancellationToken))
+            ? throw new PgClusterException(Reason.PostgresUnavailable, $"'{path}' is damaged: its checksum is wrong")
+            : ParseText(output);
     }
 
-    /// <summary>False also for a file that a crash or a fault of the disk has emptied or zeroed.</summary>
-    internal static bool IsIn(string dataDirectory) =>
-        Path.Combine(dataDirectory, "global", "pg_control") is var path && File.Exists(path) && !IsBlank(File.ReadAllBytes(path));
+    /// <summary>False also for a file that a crash or a fault of the disk has emptied, zeroed or changed.</summary>
+    internal static bool IsIn(string dataDirectory)
+    {
+        var path = Path.Combine(dataDirectory, "global", "pg_control");
+        var bytes = File.Exists(path) ? File.ReadAllBytes(path) : [];
+        return !IsBlank(bytes) && !HasWrongChecksum(bytes);
+    }
 
     /// <summary>True for the file of a version that only its own pg_controldata can read.</summary>
     internal static bool HasUnknownLayout(ReadOnlySpan<byte> bytes) =>
@@ -129,6 +137,9 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
     }
 
     private static bool IsBlank(ReadOnlySpan<byte> bytes) => !MemoryMarshal.TryRead(bytes, out ulong identifier) || identifier == 0;
+
+    private static bool HasWrongChecksum(ReadOnlySpan<byte> bytes) =>
+        bytes.Length >= 512 && !HasUnknownLayout(bytes) && !HasValidChecksum(bytes);
 
     private static bool HasValidChecksum(ReadOnlySpan<byte> bytes)
     {

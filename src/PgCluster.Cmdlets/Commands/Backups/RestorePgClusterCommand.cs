@@ -60,7 +60,9 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
     [Parameter]
     public SwitchParameter InPlace { get; set; }
 
-    /// <summary>Replaces the cluster although a check of the backup or the restored data has failed. It does not skip the confirmation.</summary>
+    /// <summary>
+    /// Replaces the cluster although a check of the backup or the restored data has failed. It does not skip the confirmation.
+    /// </summary>
     [Parameter]
     public SwitchParameter Force { get; set; }
 

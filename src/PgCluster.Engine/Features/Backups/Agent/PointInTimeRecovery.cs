@@ -205,7 +205,16 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
         // A standby is reinitialized if the restore is abandoned. A sole primary stays down.
         await Node.Jobs.CancelAsync("a restore in place needs the data directory");
         Node.Intend(i => i.Stop());
-        await FastShutdown.OrImmediateAsync(Node, Node.Config.Failover.MigrateTimeout);
+        try
+        {
+            await FastShutdown.OrImmediateAsync(Node, Node.Config.Failover.MigrateTimeout);
+        }
+        catch (PgClusterException)
+        {
+            // A shutdown is confirmed in pg_control, which the node may have lost. It is enough that no process uses the files.
+            await Node.Server.Process.KillAsync(cancellationToken);
+        }
+
         await Restore.TakeOwnFilesAsync(CancellationToken.None);
         Node.Intend(i => Node.Config.Nodes.Count > 1 ? i : i.Started());
         Node.Wake();

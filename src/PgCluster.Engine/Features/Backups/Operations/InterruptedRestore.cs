@@ -19,7 +19,7 @@ internal static class InterruptedRestore
         }
 
         var report = await cluster.Store.GetAsync(StoreKeys.History + restore.Id, cancellationToken);
-        var isStarting = report is null && view.Nodes.Any(node => node.Name == restore.Node && node.Answers);
+        var isStarting = report is null && CanStillStart(restore, view);
         var hasSucceeded = OperationHistory.FromJson(report?.Value ?? "")?.Outcome == OperationOutcome.Succeeded;
         return !hasSucceeded && (isStarting || PrimaryOf(restore, view) is not null) ? restore : null;
     }
@@ -37,6 +37,19 @@ internal static class InterruptedRestore
             Operation = view.Judged(OperationKinds.Restore, [notice]) with { Node = node, To = node },
         };
         return new(plan, view, restore.Order, Continues: true, IsInspected: true, plan.Discards) { Interrupted = restore };
+    }
+
+    /// <summary>False when the restored data was lost, or could not be installed. Only a new restore helps then.</summary>
+    private static bool CanStillStart(RestoreRecord restore, ClusterView view)
+    {
+        if (view.Nodes.FirstOrDefault(one => one.Name == restore.Node) is not { Answers: true, Report.LastFailure: null } node)
+        {
+            return false;
+        }
+
+        var hasRestoredData = node.Postgres is { HalfRewound: false } server
+            && server.SystemIdentifier == restore.SystemIdentifier && !restore.Replaces(server);
+        return hasRestoredData || restore.IsPending(view.LastLeader);
     }
 
     private static bool HaveSameTarget(RecoveryOrder one, RecoveryOrder other) =>

@@ -1,0 +1,33 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Backups;
+
+/// <summary>
+/// A restore keeps the node's configuration, and uses that of the backup only if the node has no postgresql.conf. A damaged data directory
+/// may still have that file, but not its content, the files that it includes, or the access rules.
+/// </summary>
+internal sealed class ConfigurationRemains(ServerInstance server)
+{
+    /// <summary>Renames a postgresql.conf with which no server could start. It is kept with the replaced data directory.</summary>
+    internal async Task SetAsideIfUnusableAsync(CancellationToken cancellationToken)
+    {
+        var (data, file) = (server.Options.DataDirectory, server.InData("postgresql.conf"));
+        if (server.MainConfigFile != file || !File.Exists(file) || DataDirectoryProcesses.FindPostmaster(data) is not null)
+        {
+            return;
+        }
+
+        // In an intact data directory, an error in the file is an operator's edit, which the restore must not revert.
+        var rules = await server.ReadConfiguredAsync("hba_file", cancellationToken);
+        var isDamaged = !ControlFile.IsIn(data) || server.Major is null;
+        var isUnusable = rules is null ? isDamaged : IsMissingOrEmpty(rules) || IsMissingOrEmpty(file);
+        if (isUnusable)
+        {
+            using var rights = FileSystemIdentity.Of(server.Owner);
+            File.Move(file, file + ".damaged", overwrite: true);
+        }
+    }
+
+    private bool IsMissingOrEmpty(string file) => DurableFile.ReadOrEmpty(file, server.Owner).Trim('\0').Length == 0;
+}
