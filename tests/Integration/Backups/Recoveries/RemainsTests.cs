@@ -62,8 +62,9 @@ public sealed class RemainsTests(SingleBackupLab lab) : IClassFixture<SingleBack
         await lab.ArchiveSegmentAsync();
         await BreakAsync(lab, fault);
 
-        await lab.RestoreAsync(To("latest") with { InPlace = true });
+        var restore = await lab.RestoreAsync(To("latest") with { InPlace = true });
 
+        Assert.Contains(restore.Plan.Checks, check => check is { Name: "RestoreWal", Status: CheckStatus.Warning });
         Assert.Equal("1", await lab.WriteAsync(Count));
         await lab.CompleteAsync();
     }

@@ -21,10 +21,8 @@ internal sealed partial class WalCollector(NodeContext node)
         var hasEnd = lists.SelectMany(list => list.Sources ?? []).Any(source => source.Node == last?.Node
             && source.Span.SystemIdentifier == view.Survey.SystemIdentifier && source.Span.History.Timeline == last.Timeline);
         string[] silent = [.. lists.Where(list => list.Sources is null).Select(list => list.Node)];
-        PreflightCheck check = silent.Length == 0
-            ? new("RestoreWal", CheckStatus.Passed, "all WAL that the archive or a node has is used")
-            : new("RestoreWal", CheckStatus.Warning, $"commits that are only in the WAL on {string.Join(", ", silent)} are not restored",
-                "start or upgrade those agents first");
+        var isOwn = !node.OnlyReadsRepository && StanzaRule.IsOwn(view.Survey.SystemIdentifier, node.Cluster);
+        var check = Check(silent, isOwn && !view.Survey.IsLive && !hasEnd ? last?.Node : null);
         return view with { Survey = view.Survey with { IsLive = view.Survey.IsLive || hasEnd, Checks = [check] } };
 
         async Task<(string Node, IReadOnlyList<WalSource>? Sources)> ListAsync(string name) =>
@@ -91,6 +89,23 @@ internal sealed partial class WalCollector(NodeContext node)
                 Remedy = "keep that directory for as long as you may need its commits, because restores read it",
             };
         }
+    }
+
+    /// <param name="lost">The last primary, if it has lost its WAL; otherwise null.</param>
+    private static PreflightCheck Check(string[] silent, string? lost)
+    {
+        const string Name = "RestoreWal";
+        if (silent.Length > 0)
+        {
+            return new(Name, CheckStatus.Warning, $"commits that are only in the WAL on {string.Join(", ", silent)} are not restored",
+                "start or upgrade those agents first");
+        }
+
+        // The link to a WAL directory on another disk is lost with the data directory.
+        return lost is null
+            ? new(Name, CheckStatus.Passed, "all WAL that the archive or a node has is used")
+            : new(Name, CheckStatus.Warning, $"no WAL was found on the last primary {lost}, so commits that only it had are not restored",
+                "if its WAL still exists, link that directory into the data directory as pg_wal, and repeat the command");
     }
 
     private IBackupAgent AgentOf(string name) =>
