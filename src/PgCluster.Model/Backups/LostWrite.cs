@@ -75,6 +75,7 @@ public sealed record LostWrite(LostWriteKind Kind, string Database, string? Tabl
 
     /// <summary>
     /// Returns a psql script with one transaction for each database. The script stops at the first row that no longer has its old values.
+    /// Each statement runs with the privileges of its table's owner.
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: a database name contains a line break.</exception>
     public static string ToScript(IEnumerable<LostWrite> writes)
@@ -93,16 +94,13 @@ public sealed record LostWrite(LostWriteKind Kind, string Database, string? Tabl
                 continue;
             }
 
-            // The rows already include the effects of triggers and foreign key actions.
-            script.Append(Connect(database.Key)).Append("\n\\encoding UTF8\nBEGIN;\nSET LOCAL session_replication_role = replica;\n");
+            script.Append(Connect(database.Key)).Append('\n').Append(LostWriteScript.Begin);
             foreach (var row in database.Where(write => write.IsRow))
             {
-                // \gset fails unless the statement returns exactly one row.
-                script.Append(row.Kind == LostWriteKind.Insert ? row.Sql : row.Sql.TrimEnd(';') + " RETURNING 1 AS applied \\gset");
-                script.Append('\n');
+                script.Append(LostWriteScript.Row(row.Table ?? "", row.Sql));
             }
 
-            script.Append("COMMIT;\n");
+            script.Append(LostWriteScript.End);
         }
 
         return script.ToString();

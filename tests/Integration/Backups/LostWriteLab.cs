@@ -31,6 +31,8 @@ internal sealed class LostWriteLab(string? binaries = null) : IAsyncDisposable
         await RunAsync("pg_basebackup", [.. Login("pg01"), "-D", Backup, "--checkpoint=fast", "--no-sync"]);
     }
 
+    internal int PortOf(string node) => _lab.Options(node).Port;
+
     /// <summary>Runs a psql script, and returns its output.</summary>
     internal Task<string> SqlAsync(string node, string script, string database = "postgres") =>
         RunAsync("psql", [.. Login(node), "-XAtq", "-v", "ON_ERROR_STOP=1", "-d", database], script);

@@ -1,26 +1,32 @@
 using System.Globalization;
 using System.Runtime.CompilerServices;
 using Npgsql;
+using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Adapters.Backups;
 
 /// <summary>Reads the definitions and rows of one database on the paused server.</summary>
-internal sealed class RestoredDatabase(NpgsqlConnection connection) : IAsyncDisposable
+internal sealed class RestoredDatabase(TemporaryServer server, NpgsqlConnection connection) : IAsyncDisposable
 {
     // A paused recovery never releases the locks of open transactions, so waiting longer would not help.
     private const string Settings = """
-        SET role NONE; SET search_path = pg_catalog; SET quote_all_identifiers = off; SET row_security = off;
         SET DateStyle = 'ISO, YMD'; SET IntervalStyle = postgres; SET TimeZone = 'UTC'; SET extra_float_digits = 3; SET bytea_output = hex;
-        SET lock_timeout = '1s'; SET temp_file_limit = -1; SET jit = off; SET enable_seqscan = off; SET enable_tidscan = on
+        SET lock_timeout = '1s'; SET jit = off; SET enable_seqscan = off; SET enable_tidscan = on
         """;
 
     // A key is a unique index on plain NOT NULL columns. Virtual generated columns are not stored.
-    private const string TablesSql = """
+    // The planner evaluates the expressions of indexes and statistics, which can also reach the constraints of any domain.
+    private const string TablesSql = $"""
+        WITH {OwnerCode.Definition},
+          exposed AS (
+            SELECT DISTINCT relation FROM stored WHERE catalog IN ('pg_class', 'pg_statistic_ext') AND tree <> '' AND (
+              (catalog, object) IN (SELECT catalog, object FROM owner_code) OR EXISTS (SELECT FROM owner_code WHERE relation = 0)))
         SELECT c.oid::int8, format('%I.%I', n.nspname, c.relname), coalesce(pg_relation_filenode(c.oid), 0)::int8, c.oid < 16384,
             c.relisshared, c.relpersistence = 'u', c.relkind = 'm', CASE WHEN c.relispartition THEN pg_partition_root(c.oid)::text END,
             a.attnum::int4, a.attname::text, quote_ident(a.attname), format_type(a.atttypid, a.atttypmod),
             coalesce(a.attnum = ANY (k.columns), false), a.attgenerated <> '', a.attidentity = 'a',
-            coalesce(NOT l.collisdeterministic, false), CASE WHEN a.atthasmissing THEN array_to_string(a.attmissingval, '') END
+            coalesce(NOT l.collisdeterministic, false), CASE WHEN a.atthasmissing THEN array_to_string(a.attmissingval, '') END,
+            (SELECT rolname::text FROM pg_roles WHERE oid = c.relowner AND NOT rolsuper AND c.oid IN (SELECT relation FROM exposed))
         FROM pg_class c
         JOIN pg_namespace n ON n.oid = c.relnamespace
         LEFT JOIN LATERAL (
@@ -36,8 +42,8 @@ internal sealed class RestoredDatabase(NpgsqlConnection connection) : IAsyncDisp
 
     internal static async Task<RestoredDatabase> OpenAsync(RecoveryServer recovery, string name, CancellationToken cancellationToken)
     {
-        var database = new RestoredDatabase(await recovery.Temporary.OpenAsync(name, cancellationToken));
-        await using var command = database.Command(Settings);
+        var database = new RestoredDatabase(recovery.Temporary, await recovery.Temporary.OpenAsync(name, cancellationToken));
+        await using var command = database.Command($"{Settings}; SET temp_file_limit = -1");
         await command.ExecuteNonQueryAsync(cancellationToken);
         return database;
     }
@@ -71,6 +77,7 @@ internal sealed class RestoredDatabase(NpgsqlConnection connection) : IAsyncDisp
                     IsUnlogged = reader.GetBoolean(5),
                     IsMaterializedView = reader.GetBoolean(6),
                     PartitionOf = Text(reader, 7),
+                    Reader = Text(reader, 17),
                 });
             }
 
@@ -106,6 +113,8 @@ internal sealed class RestoredDatabase(NpgsqlConnection connection) : IAsyncDisp
                 + $"LATERAL (SELECT * FROM ONLY {table.Name} b WHERE b.ctid >= r.low AND b.ctid < r.high OFFSET 0) t";
         await using var command = Command(
             $"SELECT sha256(textsend(concat(ROW({string.Join(", ", key)})))){string.Concat(values)} FROM {source} ORDER BY 1");
+        await using var asOwner = table.Reader is null ? null : await OpenAsOwnerAsync(table.Reader, cancellationToken);
+        command.Connection = asOwner ?? connection;
         if (blocks is not null)
         {
             command.Parameters.Add(Bounds(blocks.Where(block => !blocks.Contains(block - 1))));
@@ -121,6 +130,23 @@ internal sealed class RestoredDatabase(NpgsqlConnection connection) : IAsyncDisp
     }
 
     public ValueTask DisposeAsync() => connection.DisposeAsync();
+
+    /// <summary>A refused login is reported like the error of a query, because it concerns only this table.</summary>
+    private async Task<NpgsqlConnection> OpenAsOwnerAsync(string owner, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var session = await server.OpenAsync(connection.Database, owner, cancellationToken);
+            await PostgresConnection.ScalarAsync(session, Settings, cancellationToken);
+            return session;
+        }
+        catch (PostgresException e)
+        {
+            var message = "an index or statistics object calls a function of an ordinary role, so only the owner may read the table: "
+                + e.MessageText;
+            throw new PostgresException(message, "ERROR", "ERROR", e.SqlState);
+        }
+    }
 
     private NpgsqlCommand Command(string sql) => new(sql, connection) { CommandTimeout = 0 };
 

@@ -16,6 +16,9 @@ internal sealed record TableDefinition(uint Oid, string Name, uint File)
 
     public string? PartitionOf { get; init; }
 
+    /// <summary>Its owner, if planning a query could run code of an ordinary role; null if the agent's role can read it safely.</summary>
+    public string? Reader { get; init; }
+
     public List<ColumnDefinition> Columns { get; init; } = [];
 
     /// <summary>The numbers of the columns that identify a row: the key, or all columns.</summary>

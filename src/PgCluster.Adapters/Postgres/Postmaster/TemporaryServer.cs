@@ -14,7 +14,7 @@ internal sealed class TemporaryServer : IAsyncDisposable
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromMinutes(1);
 
     private readonly ServerInstance _server;
-    private readonly Dictionary<string, PostgresConnection> _databases = [];
+    private readonly Dictionary<(string Database, string User), PostgresConnection> _databases = [];
     private Task _running = Task.CompletedTask;
     private long _logOffset;
 
@@ -139,11 +139,16 @@ internal sealed class TemporaryServer : IAsyncDisposable
         ConnectTimeout = ConnectTimeout,
     };
 
-    public Task<NpgsqlConnection> OpenAsync(string database, CancellationToken cancellationToken)
+    public Task<NpgsqlConnection> OpenAsync(string database, CancellationToken cancellationToken) =>
+        OpenAsync(database, User, cancellationToken);
+
+    /// <summary>Any role that may log in needs no password here. Unlike SET ROLE, such a session cannot regain a privilege.</summary>
+    public Task<NpgsqlConnection> OpenAsync(string database, string user, CancellationToken cancellationToken)
     {
-        if (!_databases.TryGetValue(database, out var sql))
+        if (!_databases.TryGetValue((database, user), out var sql))
         {
-            _databases[database] = sql = new PostgresConnection(LoginTo(database), _server.Time, _server.Logger);
+            sql = new PostgresConnection(LoginTo(database) with { User = user }, _server.Time, _server.Logger);
+            _databases[(database, user)] = sql;
         }
 
         return sql.OpenAsync(cancellationToken);

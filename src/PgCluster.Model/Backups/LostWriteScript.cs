@@ -1,0 +1,92 @@
+namespace PgCluster;
+
+/// <summary>
+/// The parts of the script that repeats lost writes. A superuser runs it, but a change of a row runs the table's checks, index expressions
+/// and casts. SET ROLE would not contain them. PostgreSQL does contain the expression of a new index, which runs as the table's owner, and
+/// can neither change its role nor leave a setting or a deferred trigger behind. So the statements run within such an expression.
+/// </summary>
+internal static class LostWriteScript
+{
+    /// <summary>The rows already include the effects of triggers and foreign key actions.</summary>
+    internal const string Begin = """
+        \encoding UTF8
+        BEGIN;
+        SET LOCAL role = none;
+        SELECT pg_catalog.current_schemas(true) AS schemas \gset
+        SET LOCAL search_path = pg_catalog, pg_temp;
+        SET LOCAL array_nulls = on;
+        SET LOCAL session_replication_role = replica;
+        SET CONSTRAINTS ALL IMMEDIATE;
+
+        -- These temporary objects run each statement with the privileges of its table's owner.
+        CREATE TEMP TABLE lost_rows (relation text, statement text, number serial);
+        CREATE TEMP VIEW untrusted_schemas AS SELECT oid, nspname FROM pg_namespace n WHERE EXISTS (
+          SELECT FROM pg_roles r WHERE NOT rolsuper AND rolname !~ '^pg_'
+            AND (pg_has_role(r.oid, nspowner, 'MEMBER') OR has_schema_privilege(r.oid, n.oid, 'CREATE')));
+        CREATE FUNCTION pg_temp.run(statements text[], path text) RETURNS int LANGUAGE plpgsql AS $$
+        DECLARE statement text; changed int;
+        BEGIN
+          PERFORM set_config('search_path', path, true);
+          FOREACH statement IN ARRAY statements LOOP
+            EXECUTE statement;
+            GET DIAGNOSTICS changed = ROW_COUNT;
+            IF changed OPERATOR(pg_catalog.<>) 1 THEN RAISE 'no rows returned for %', statement; END IF;
+          END LOOP;
+          RETURN 0;
+        END $$;
+        CREATE FUNCTION pg_temp.as_owner(text[], text) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN pg_temp.run($1, $2); END';
+        GRANT EXECUTE ON FUNCTION pg_temp.run, pg_temp.as_owner TO PUBLIC;
+        CREATE PROCEDURE pg_temp.repeat_rows(schemas text[]) LANGUAGE plpgsql AS $$
+        DECLARE job record; target record;
+        BEGIN
+          FOR job IN SELECT relation, array_agg(statement ORDER BY number) AS statements FROM pg_temp.lost_rows
+            GROUP BY relation ORDER BY min(number)
+          LOOP
+            IF current_setting('is_superuser')::boolean THEN
+              PERFORM FROM pg_namespace WHERE nspname = (parse_ident(job.relation))[1] FOR SHARE; -- prevents a rename
+              IF NOT FOUND THEN RAISE 'the schema of % does not exist', job.relation; END IF;
+            END IF;
+            EXECUTE format('LOCK TABLE ONLY %s IN ROW EXCLUSIVE MODE', job.relation);
+            SELECT c.oid, rolname, rolsuper, relforcerowsecurity AS is_forced INTO STRICT target
+            FROM pg_class c JOIN pg_roles r ON r.oid = relowner WHERE c.oid = job.relation::regclass;
+            IF target.rolsuper AND EXISTS (
+              SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_temp.untrusted_schemas u ON u.oid = typnamespace
+              WHERE attrelid = target.oid)
+            THEN
+              RAISE 'a superuser owns %, but an ordinary role could replace the type of a column', job.relation
+                USING HINT = 'Make that role the owner of the table.';
+            END IF;
+            CREATE TEMP TABLE lost_job AS SELECT job.statements, string_agg(quote_ident(name), ', ' ORDER BY place) || ', pg_temp' AS path
+            FROM unnest(schemas) WITH ORDINALITY AS s (name, place)
+            WHERE name = 'pg_catalog' OR NOT target.rolsuper OR name NOT IN (SELECT nspname FROM pg_temp.untrusted_schemas);
+            EXECUTE format('ALTER TABLE pg_temp.lost_job OWNER TO %I', target.rolname);
+            IF target.is_forced THEN EXECUTE format('ALTER TABLE %s NO FORCE ROW LEVEL SECURITY', job.relation); END IF;
+            CREATE INDEX ON pg_temp.lost_job (pg_temp.as_owner(statements, path));
+            IF target.is_forced THEN EXECUTE format('ALTER TABLE %s FORCE ROW LEVEL SECURITY', job.relation); END IF;
+            DROP TABLE pg_temp.lost_job;
+          END LOOP;
+        END $$;
+
+
+        """;
+
+    internal const string End = """
+        CALL pg_temp.repeat_rows(:'schemas');
+        COMMIT;
+
+        """;
+
+    internal static string Row(string table, string sql) => $"INSERT INTO lost_rows VALUES ({Quote(table)}, {Quote(sql)});\n";
+
+    /// <summary>Dollar quotes leave the statement readable, and do not depend on a setting.</summary>
+    private static string Quote(string text)
+    {
+        var tag = "$$";
+        while ($"{text}$".Contains(tag, StringComparison.Ordinal))
+        {
+            tag = tag.Insert(1, "q");
+        }
+
+        return tag + text + tag;
+    }
+}
