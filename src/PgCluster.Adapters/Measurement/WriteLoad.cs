@@ -22,8 +22,8 @@ internal sealed class WriteLoad : IAsyncDisposable
     private readonly WriteLoadConnection?[] _connections;
     private readonly CancellationTokenSource _stop = new();
     private readonly CancellationTokenSource _giveUp = new();
-    private readonly string _table;
 
+    private WriteLoadTable _table = null!;
     private Task[] _writers = [];
     private bool _created;
     private bool _disposed;
@@ -36,8 +36,6 @@ internal sealed class WriteLoad : IAsyncDisposable
         _uri = LibpqUri.Parse(options.Uri);
         _ledger = new WriteLedger(options.Writers, time);
         _connections = new WriteLoadConnection?[options.Writers];
-        var name = $"pgcluster_write_gap_{Guid.CreateVersion7(time.GetUtcNow()):n}";
-        _table = options.Schema is null ? Quote(name) : $"{Quote(options.Schema)}.{Quote(name)}";
 
         var settings = _uri.ToLoginSettings();
         settings.Timeout = (int)(_uri.ConnectTimeout ?? options.ConnectTimeout).TotalSeconds;
@@ -160,13 +158,14 @@ internal sealed class WriteLoad : IAsyncDisposable
     {
         await using (var connection = await _source.OpenConnectionAsync(cancellationToken))
         {
+            var name = $"pgcluster_write_gap_{Guid.CreateVersion7(_time.GetUtcNow()):n}";
+            _table = await WriteLoadTable.ChooseAsync(connection, name, _options.Schema, cancellationToken);
+
             // From here on, the table may exist unless the server rejects the statement.
             _created = true;
             try
             {
-                await ExecuteAsync(
-                    connection, $"create table {_table} (writer int4 not null, number int8 not null) with (autovacuum_enabled = off)",
-                    cancellationToken);
+                await ExecuteAsync(connection, _table.CreateSql, cancellationToken);
             }
             catch (PostgresException)
             {
@@ -246,7 +245,7 @@ internal sealed class WriteLoad : IAsyncDisposable
     }
 
     private async Task<WriteLoadConnection> ConnectAsync(int writer, CancellationToken cancellationToken) => new(
-        await _source.OpenConnectionAsync(cancellationToken), _table, writer);
+        await _source.OpenConnectionAsync(cancellationToken), _table.Name, writer);
 
     private async Task VerifyAsync(CancellationToken cancellationToken)
     {
@@ -283,7 +282,7 @@ internal sealed class WriteLoad : IAsyncDisposable
         await using (var connection = await _source.OpenConnectionAsync(cancellationToken))
         {
             await using (var rows = await connection.BeginBinaryExportAsync(
-                $"copy {_table} (writer, number) to stdout (format binary)", cancellationToken))
+                $"copy {_table.Name} (writer, number) to stdout (format binary)", cancellationToken))
             {
                 while (await rows.StartRowAsync(cancellationToken) >= 0)
                 {
@@ -297,14 +296,14 @@ internal sealed class WriteLoad : IAsyncDisposable
     private async Task DropAsync()
     {
         using var budget = new CancellationTokenSource(DropTimeout, _time);
-        LeftBehind = _table;
+        LeftBehind = _table.Name;
         while (!budget.IsCancellationRequested)
         {
             try
             {
                 await using (var connection = await _source.OpenConnectionAsync(budget.Token))
                 {
-                    await ExecuteAsync(connection, $"drop table if exists {_table}", budget.Token);
+                    await ExecuteAsync(connection, _table.DropSql, budget.Token);
                 }
 
                 LeftBehind = null;
@@ -361,6 +360,4 @@ internal sealed class WriteLoad : IAsyncDisposable
         { InnerException: { } inner } => $"{e.Message}: {Describe(inner)}",
         _ => e.Message,
     };
-
-    private static string Quote(string identifier) => $"\"{identifier.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
 }
