@@ -153,6 +153,7 @@ internal sealed partial class PgBackRest(ServerInstance server, BackupConfig con
             Environment = new Dictionary<string, string?>
             {
                 ["PGHOST"] = config.ConfigFile.Length > 0 ? null : options.Host,
+                ["PGOPTIONS"] = OwnSession.Options,
                 ["PGPASSWORD"] = options.Password
                     ?? PasswordFile.Lookup(options.PassFile, options.Host, options.Port, options.Database, options.User),
             },
