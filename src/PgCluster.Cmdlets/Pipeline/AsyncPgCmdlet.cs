@@ -78,6 +78,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         if (!SkipsRecord)
         {
             Run(PrepareProcess, ProcessAsync, expectsInput: MyInvocation.ExpectingInput);
+            Verdict?.EndRecord();
         }
     }
 

@@ -21,7 +21,13 @@ internal interface ITestCmdlet
 internal sealed class TestVerdict(AsyncPgCmdlet cmdlet, ITestCmdlet options)
 {
     private readonly List<PreflightCheck> _errors = [];
+    private readonly Queue<string> _unnamedFailures = [];
     private bool? _hasPassed;
+
+    // The Boolean of the current record, which can have several clusters, and the number of errors before that record.
+    private bool? _recordHasPassed;
+    private int _earlierErrors;
+    private int _subjects;
 
     public bool IsQuiet => options.Quiet;
 
@@ -65,17 +71,40 @@ internal sealed class TestVerdict(AsyncPgCmdlet cmdlet, ITestCmdlet options)
         }
         else if (!IsQuiet)
         {
-            // PowerShell converts every object to $true.
-            if (objects is not null && failed is [var first, ..])
+            // PowerShell converts every object to $true, and so it does several Booleans.
+            _subjects++;
+            if (failed is [var first, ..])
             {
-                pipeline.Warning($"{subject}: {failed.Count} of {checks.Count} checks failed; the first: {first.Evidence}");
+                _unnamedFailures.Enqueue($"{subject}: {failed.Count} of {checks.Count} checks failed; the first: {first.Evidence}");
             }
 
-            foreach (var item in objects ?? [failed.Count == 0])
+            while ((objects is not null || _subjects > 1) && _unnamedFailures.TryDequeue(out var failure))
+            {
+                pipeline.Warning(failure);
+            }
+
+            if (objects is null)
+            {
+                _recordHasPassed = _recordHasPassed != false && failed.Count == 0;
+            }
+
+            foreach (var item in objects ?? [])
             {
                 await pipeline.WriteAsync(item);
             }
         }
+    }
+
+    /// <summary>Writes one Boolean for all clusters of a record. Call it on the pipeline thread, after each record.</summary>
+    public void EndRecord()
+    {
+        if (_recordHasPassed is { } hasPassed)
+        {
+            cmdlet.WriteObject(hasPassed && _errors.Count == _earlierErrors);
+        }
+
+        _recordHasPassed = null;
+        _earlierErrors = _errors.Count;
     }
 
     /// <summary>Counts an error as a failed test. Call it on the pipeline thread.</summary>
