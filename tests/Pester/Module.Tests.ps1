@@ -6,7 +6,7 @@ BeforeDiscovery {
 
     # The parameters of each cmdlet, pinned: one that goes or changes its name breaks scripts.
     $pinned = @{
-        'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Position', 'Reason', 'Rule', 'WhatIf'
+        'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Position', 'Reason', 'Rule', 'WhatIf'
         'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'ExcludeNode', 'FailureDomain', 'HostName', 'Http', 'Install', 'LogFile', 'Name', 'NoFailover',
             'NoWait', 'Package', 'PoolerOnly', 'Port', 'Reason', 'Replace', 'Site', 'TimeoutSec', 'Weight', 'WhatIf', 'Witness'
         'Backup-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'TakeOver', 'Type', 'WhatIf'
@@ -53,7 +53,7 @@ BeforeDiscovery {
         'New-PgSwitchover'      = 'Accept', 'Confirm', 'CopyRoles', 'CopySchema', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoOwner', 'NoWayBack', 'Schema', 'SourceUri',
             'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify', 'WhatIf'
         'Remove-PgBackup'       = 'ConfigFile', 'Confirm', 'Connection', 'Label', 'WhatIf'
-        'Remove-PgClusterAccess' = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
+        'Remove-PgClusterAccess' = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Reason', 'Rule', 'WhatIf'
         'Remove-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'Name', 'Package', 'Reason', 'StopServer', 'Uninstall', 'WhatIf'
         'Remove-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'Package', 'Reason', 'RemoveData', 'WhatIf'
         'Repair-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'LostNode', 'Package', 'Reason', 'WhatIf'
@@ -71,7 +71,7 @@ BeforeDiscovery {
         'Resume-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'WhatIf'
         'Resume-PgPooler'       = 'ConfigFile', 'Confirm', 'Connection', 'LeaseId', 'Name', 'PassThru', 'TimeoutSec', 'WhatIf'
         'Select-PgCluster'      = , 'Connection'
-        'Set-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'Rule', 'WhatIf'
+        'Set-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Reason', 'Rule', 'WhatIf'
         'Set-PgClusterNode'     = 'CloneFrom', 'ConfigFile', 'Confirm', 'Connection', 'FailureDomain', 'Name', 'NoFailover', 'NoLoadBalance', 'NoSync', 'Reason',
             'ReplicateFrom', 'Site', 'SyncPriority', 'Tag', 'Weight', 'WhatIf'
         'Set-PgClusterSetting'  = 'ConfigFile', 'Confirm', 'Connection', 'Node', 'NoRestart', 'Reason', 'Setting', 'WhatIf', 'Name', 'Value', 'InputObject'

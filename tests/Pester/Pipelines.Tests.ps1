@@ -26,27 +26,11 @@ AfterAll {
 
 Describe 'Every output type' -Tag Cluster {
     BeforeAll {
-        $model = [PgCluster.ClusterNode].Assembly
+        . (Join-Path $PSScriptRoot 'OutputTypes.ps1')
         $cmdlets = Get-Command -Module PgCluster
-        $types = [Collections.Generic.List[type]]@($cmdlets.OutputType.Type.Where{ $_.Assembly -eq $model } | Select-Object -Unique)
-        for ($i = 0; $i -lt $types.Count; $i++) {
-            $nested = $types[$i].GetProperties().PropertyType.ForEach{ $_; $_.GenericTypeArguments }
-            $nested.ForEach{ if ($_.Assembly -eq $model -and $_.IsClass -and -not $types.Contains($_)) { $types.Add($_) } }
-        }
+        $types = Get-OutputType
 
-        # An object of cluster $b in which every property that could name a node names pg02.
-        function New-Sample([type] $Type) {
-            $sample = [Runtime.CompilerServices.RuntimeHelpers]::GetUninitializedObject($Type)
-            foreach ($property in $Type.GetProperties().Where{ $_.CanWrite }) {
-                $value = switch ($property.PropertyType) {
-                    ([string]) { @{ Cluster = $b; ConfigFile = "$TestDrive/pgcluster/$b.toml" }[$property.Name] ?? 'pg02' }
-                    { $_.Name -like 'IReadOnlyList*' } { , [Array]::CreateInstance($_.GenericTypeArguments[0], 0) }
-                }
-                if ($null -ne $value) { $property.SetValue($sample, $value.PSObject.BaseObject) }
-            }
-
-            $Type.GetProperty('Cluster') ? $sample : ($sample | Add-Member Cluster $b -PassThru)
-        }
+        function New-Sample([type] $Type) { New-OutputSample $Type @{ Cluster = $b; ConfigFile = "$TestDrive/pgcluster/$b.toml" } }
     }
 
     # A cmdlet reports the cluster that it opens, so most pairs can be stopped there. They would otherwise take an hour.

@@ -27,6 +27,7 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     /// <summary>The maximum number of clusters to query in parallel.</summary>
     [Parameter]
     [ValidateRange(1, 1024)]
+    [Number]
     public int ThrottleLimit { get; set; } = 64;
 
     /// <inheritdoc/>

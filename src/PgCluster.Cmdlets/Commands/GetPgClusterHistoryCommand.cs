@@ -21,12 +21,14 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
     [Parameter(ParameterSetName = RangeSet)]
     [ValidateRange(0, int.MaxValue)]
     [Alias("Newest")]
+    [Number]
     public int? First { get; set; }
 
     /// <summary>Returns only this number of the oldest entries.</summary>
     [Parameter(ParameterSetName = RangeSet)]
     [ValidateRange(0, int.MaxValue)]
     [Alias("Oldest")]
+    [Number]
     public int? Last { get; set; }
 
     /// <summary>Returns only the operations that began at or after this time, or within this duration, such as <c>12h</c>.</summary>

@@ -34,6 +34,7 @@ public sealed class GetPgClusterLogCommand : ClusterCmdlet
     /// <summary>The logs to read.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
+    [Choice(IsList = true)]
     public LogSource[] Source { get; set; } = [LogSource.Agent, LogSource.Postgres];
 
     /// <inheritdoc/>

@@ -20,6 +20,7 @@ public sealed class GetPgClusterNodeCommand : ClusterCmdlet
     /// <summary>Returns only the nodes that have one of these roles.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
+    [Choice(IsList = true)]
     public NodeRole[]? Role { get; set; }
 
     /// <inheritdoc/>

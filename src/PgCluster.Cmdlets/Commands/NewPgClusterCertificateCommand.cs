@@ -37,6 +37,7 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
     /// <summary>The validity period in days. A certificate never expires later than the CA.</summary>
     [Parameter]
     [ValidateRange(1, 3650)]
+    [Number(IsDays = true)]
     public int Days { get; set; } = CertificateFolder.DefaultDays;
 
     /// <summary>Renews existing certificates with new keys. The CA does not change.</summary>

@@ -10,6 +10,7 @@ namespace PgCluster.Commands;
 /// <summary>Generates a configuration file that lists every option.</summary>
 [Cmdlet(VerbsCommon.New, "PgClusterConfig", SupportsShouldProcess = true)]
 [OutputType(typeof(string), typeof(FileInfo))]
+[Ignores(nameof(Force), Without = nameof(Path))]
 public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
 {
     private string? _path;
@@ -41,11 +42,13 @@ public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
     /// <summary>The port of the agents' gRPC API.</summary>
     [Parameter]
     [ValidateRange(1, 65535)]
+    [Number]
     public int AgentPort { get; set; } = NodeConfig.UsualAgentPort;
 
     /// <summary>The port of the agents' health and metrics endpoints.</summary>
     [Parameter]
     [ValidateRange(1, 65535)]
+    [Number]
     public int HttpPort { get; set; } = NodeConfig.UsualHttpPort;
 
     /// <summary>Additional configuration options, for example <c>@{ 'failover.pause_timeout' = '2s' }</c>.</summary>

@@ -67,6 +67,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         {
             RefuseNullArguments();
             RefuseConvertedNames();
+            IgnoresAttribute.Warn(this);
             Verdict?.Begin();
             PrepareBegin();
         },

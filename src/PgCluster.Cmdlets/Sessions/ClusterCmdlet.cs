@@ -7,6 +7,7 @@ namespace PgCluster.Cmdlets;
 /// Base of the cmdlets that work on a cluster. <see cref="ClusterChoice"/> selects the cluster. A session that is opened
 /// for the cmdlet is closed with it.
 /// </summary>
+[Ignores(nameof(ConfigFile), With = nameof(Connection))]
 public abstract class ClusterCmdlet : AsyncPgCmdlet
 {
     private readonly Dictionary<string, PgClusterSession> _own = new(StringComparer.Ordinal);
@@ -95,6 +96,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         Input = new(this, _given);
         CsvRow.VerifyHeadings(Input.Record);
         RefuseEmptyCluster();
+        Input.VerifyRows();
         Input.ResolveNames(IsQuery || MyInvocation.MyCommand is CmdletInfo { Verb: "Wait" }, AcceptsWholeCluster);
         _recordIsCluster = Input.IsPiped(nameof(ConfigFile)) && Input.IsPiped("Name");
         var isCopied = CopiesInput && _given.Intersect(CmdletInput.ClusterParameters).Any();

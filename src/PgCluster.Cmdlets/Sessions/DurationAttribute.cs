@@ -27,17 +27,32 @@ public sealed class DurationAttribute : ArgumentTransformationAttribute
             return time;
         }
 
-        if (plain is not (string or int or long or double or decimal or float or short or byte or sbyte or ushort or uint or ulong))
+        if (plain is not string && !NumberText.IsNumber(plain))
         {
             return null;
         }
 
-        // PowerShell takes 30s and 30d for numbers, and keeps what was typed: a letter at its end is a unit.
-        var typed = value!.ToString() ?? "";
-        var text = plain is string || (typed.Length > 0 && char.IsLetter(typed[^1]))
-            ? typed
-            : Convert.ToDecimal(plain, CultureInfo.InvariantCulture).ToString(CultureInfo.InvariantCulture);
+        var text = plain as string ?? TextOf(value);
         return DurationText.TryReadTyped(text)
             ?? throw new ArgumentTransformationMetadataException($"'{text}' is not a valid duration; {DurationText.Expected}");
+    }
+
+    /// <summary>PowerShell takes 30s and 30d for numbers. It keeps the text of an argument, but not in a variable or a splat.</summary>
+    private static string TextOf(object? number)
+    {
+        if (NumberText.OfArgument(number) is { } typed && NumberText.SuffixOf(typed) is not null)
+        {
+            return typed;
+        }
+
+        var seconds = Convert.ToDouble(NumberText.Plain(number), CultureInfo.InvariantCulture);
+        var text = seconds.ToString("0.#######", CultureInfo.InvariantCulture);
+        if (seconds != 0 && NumberText.TimeUnitOf(number) is { } unit and not "s")
+        {
+            throw new ArgumentTransformationMetadataException(
+                $"the number {text} may have been written as {text}{unit}; write the duration in quotes, with its unit");
+        }
+
+        return text;
     }
 }

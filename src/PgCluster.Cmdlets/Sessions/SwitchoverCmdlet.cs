@@ -98,7 +98,7 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
             try
             {
                 object value = property.PropertyType == typeof(TimeSpan)
-                    ? DurationAttribute.Read(entry.Value) ?? throw new FormatException()
+                    ? DurationAttribute.Read(Written.OfEntry(entry.Key, entry.Value) ?? entry.Value) ?? throw new FormatException()
                     : Convert.ChangeType(given, property.PropertyType, CultureInfo.InvariantCulture)!;
                 limits = limits with { };
                 property.SetValue(limits, value);

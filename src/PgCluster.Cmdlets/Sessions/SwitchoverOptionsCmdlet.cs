@@ -3,6 +3,7 @@ using System.Management.Automation;
 namespace PgCluster.Cmdlets;
 
 /// <summary>Base of the cmdlets that take the options of a database move.</summary>
+[Ignores(nameof(TargetUriForSource), With = nameof(NoWayBack))]
 public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
 {
     private static readonly string[] OptionNames =
@@ -17,6 +18,7 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     /// the keys of changed rows. <c>Auto</c> selects <c>Logical</c> if both servers support it.
     /// </summary>
     [Parameter]
+    [Choice]
     public SwitchoverEngine Engine { get; set; }
 
     /// <summary>
@@ -25,6 +27,7 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     /// and the source rejects writes after the cutover.
     /// </summary>
     [Parameter]
+    [Choice]
     public SwitchoverStop Stop { get; set; }
 
     /// <summary>The schemas to include. The default is all schemas except the system schemas.</summary>
@@ -54,6 +57,7 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     /// <summary>Preflight checks that may fail without blocking the move.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
+    [Choice(IsList = true)]
     public SwitchoverRisk[] Accept { get; set; } = [];
 
     /// <summary>Truncates target tables that contain rows. Without this switch, rows in the target block the move.</summary>
@@ -65,11 +69,13 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     /// rows of larger tables. <c>Full</c> compares every row. <c>None</c> compares no rows.
     /// </summary>
     [Parameter]
+    [Choice]
     public SwitchoverVerify Verify { get; set; } = SwitchoverVerify.Sample;
 
     /// <summary>The number of tables, or parts of large tables, to copy in parallel.</summary>
     [Parameter]
     [ValidateRange(1, 64)]
+    [Number]
     public int Jobs { get; set; } = 2;
 
     /// <summary>
@@ -78,6 +84,7 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     /// </summary>
     [Parameter]
     [ValidateRange(1L, long.MaxValue)]
+    [Number(IsSize = true)]
     public long MaxLag { get; set; } = 1_000_000;
 
     /// <summary>Disables reverse replication after the cutover. A rollback is then impossible.</summary>

@@ -54,6 +54,16 @@ internal sealed class CmdletInput
 
     public bool IsPiped(string parameter) => _fromPipeline.Contains(parameter);
 
+    /// <summary>Refuses an edited row, whether it is piped or is an argument, if the cmdlet would ignore the edit.</summary>
+    public void VerifyRows()
+    {
+        var names = Bound.Values.SelectMany(value => value as object[] ?? [value]).OfType<string>();
+        foreach (var row in names.Select(NameFromObjectAttribute.SourceOf).Append(_piped))
+        {
+            RowConflicts.Verify(row);
+        }
+    }
+
     /// <summary>
     /// Clears each parameter that was bound to a whole cluster, so that its default applies. If the cmdlet changes nothing, the same
     /// applies to an operation without a node. Any other object that names nothing is an error.

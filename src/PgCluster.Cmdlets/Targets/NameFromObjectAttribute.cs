@@ -10,6 +10,7 @@ public sealed class NameFromObjectAttribute(string kind) : ArgumentTransformatio
 {
     // A transformation does not know its cmdlet. An object that names nothing gets a placeholder, on which CmdletInput decides.
     private static readonly ConditionalWeakTable<string, PSObject> Placeholders = [];
+    private static readonly ConditionalWeakTable<string, PSObject> Sources = [];
 
     /// <summary>What is named.</summary>
     public string Kind { get; } = kind;
@@ -26,6 +27,9 @@ public sealed class NameFromObjectAttribute(string kind) : ArgumentTransformatio
 
     /// <summary>The object for which this name is a placeholder; null for a real name.</summary>
     internal static PSObject? Unnamed(string name) => Placeholders.TryGetValue(name, out var item) ? item : null;
+
+    /// <summary>The object from which this name was read; null for a name that was given as text.</summary>
+    internal static PSObject? SourceOf(string name) => Sources.TryGetValue(name, out var item) ? item : null;
 
     internal string Complaint(PSObject item) => item.BaseObject is PSCustomObject && ObjectNames.TypeOf(item) is null
         ? $"this row does not name a {Kind}; it needs a value in the column Name, and its columns are "
@@ -54,7 +58,9 @@ public sealed class NameFromObjectAttribute(string kind) : ArgumentTransformatio
         var origin = ObjectOrigins.Of(source);
         if (ObjectNames.Of(source, Kind) is [_, ..] names)
         {
-            return names.Select(one => ObjectOrigins.NameIn(origin, one));
+            var copies = names.Select(one => ObjectOrigins.NameIn(origin, one)).ToList();
+            copies.ForEach(copy => Sources.AddOrUpdate(copy, source));
+            return copies;
         }
 
         var placeholder = NamesPartOfCluster

@@ -16,6 +16,7 @@ internal static class ObjectNames
             ([], [var node], [var pid]) => [$"{node}:{pid}"],
             var (ids, _, _) => ids,
         },
+        ("rule", _) when AccessRow.IsRule(item) => [.. AccessRow.Read(item).Select(row => row.Line)],
         ("node", null) => Split(Read(item, item.Properties["Node"] is null ? ["Target", "Name"] : ["Node"])),
         ("node", var type) => NodesOf(item, type),
         ("daemon", nameof(ClusterDaemon) or nameof(DaemonRehearsal)) or ("pooler", nameof(PoolerInfo) or nameof(PlaygroundPooler)) =>
@@ -31,11 +32,8 @@ internal static class ObjectNames
         ? type is nameof(ClusterSummary) or nameof(PlaygroundInfo) or nameof(PgClusterSession)
         : item.Properties["Node"] is null && item.Properties["Name"] is null && Read(item, "Connection", "ConfigFile") is not [];
 
-    /// <summary>The nodes for which a row of a setting applies; empty for the whole cluster.</summary>
-    public static string[] ScopeOfSetting(PSObject row) => Split(
-        Read(row, "Source") is [] or [nameof(SettingSource.Node) or nameof(SettingSource.AlterSystem)]
-            ? Read(row, "Node", "Nodes")
-            : Read(row, "Node"));
+    /// <summary>The names in a property that is a list, or a text with commas.</summary>
+    public static string[] ListIn(PSObject item, string property) => Split(Read(item, property));
 
     public static bool IsOperation(PSObject item) => TypeOf(item) is nameof(OperationReport) or nameof(OperationPlan);
 

@@ -10,6 +10,7 @@ public sealed class BackupPgClusterCommand : ClusterCmdlet
 {
     /// <summary>The type of backup. The default is <c>Incremental</c>. The first backup is always a full one.</summary>
     [Parameter(Position = 0)]
+    [Choice]
     public BackupType Type { get; set; }
 
     /// <summary>Takes the stanza over from the cluster of which this one is a copy. That cluster then stops archiving.</summary>

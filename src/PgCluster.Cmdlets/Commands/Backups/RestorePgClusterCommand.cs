@@ -28,6 +28,7 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
     /// <summary>A timeline that <c>Get-PgBackup -Range</c> lists. The default is the one that was live at the target.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
+    [Number]
     public int? Timeline { get; set; }
 
     /// <summary>The backup to start from. The default is the newest one before the target, preferably without damaged pages.</summary>
@@ -80,7 +81,7 @@ public sealed class RestorePgClusterCommand : ClusterCmdlet
             {
                 DateTime time => time.ToString("o", CultureInfo.InvariantCulture),
                 DateTimeOffset time => time.ToString("o", CultureInfo.InvariantCulture),
-                var other => other?.ToString(),
+                var other => NumberText.OfArgument(To) ?? other?.ToString(),
             },
             RestorePoint = RestorePoint,
             Timeline = Timeline,

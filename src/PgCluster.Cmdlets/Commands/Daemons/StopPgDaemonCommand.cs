@@ -7,6 +7,7 @@ namespace PgCluster.Commands;
 /// <summary>Shuts down daemons gracefully.</summary>
 [Cmdlet(VerbsLifecycle.Stop, "PgDaemon", SupportsShouldProcess = true)]
 [OutputType(typeof(void))]
+[Ignores(nameof(DrainTimeoutSec), Without = nameof(Drain))]
 public sealed class StopPgDaemonCommand : DaemonCmdlet
 {
     /// <summary>The daemons, as names or objects. At least one daemon must match.</summary>
@@ -28,13 +29,13 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
     [Parameter]
     [ValidateRange(1, 86400)]
     [Duration(InSeconds = true)]
-    public int DrainTimeoutSec { get; set; } = 30;
+    public double DrainTimeoutSec { get; set; } = 30;
 
     /// <summary>The maximum number of seconds to wait for the daemon to exit, after any draining.</summary>
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]
-    public int TimeoutSec { get; set; } = 120;
+    public double TimeoutSec { get; set; } = 120;
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)

@@ -27,7 +27,7 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
     [Parameter]
     [ValidateRange(1, 86400)]
     [Duration(InSeconds = true)]
-    public int? DrainTimeoutSec { get; set; }
+    public double? DrainTimeoutSec { get; set; }
 
     /// <inheritdoc cref="MembershipCmdlet.Reason"/>
     [Parameter]

@@ -4,6 +4,7 @@ using PgCluster.Cmdlets;
 namespace PgCluster.Commands;
 
 /// <summary>Base of the cmdlets that run or test a planned failover.</summary>
+[Ignores(nameof(AllowDataLoss), Without = nameof(Force))]
 public abstract class FailoverCmdlet : ClusterCmdlet
 {
     /// <summary>
@@ -43,6 +44,7 @@ public abstract class FailoverCmdlet : ClusterCmdlet
     /// <c>Terminate</c> terminates them after half of <c>failover.pause_timeout</c>.
     /// </summary>
     [Parameter]
+    [Choice]
     public BlockerPolicy BlockerPolicy { get; set; }
 
     private protected FailoverRequest Request(string why) => new()

@@ -6,11 +6,13 @@ namespace PgCluster.Commands;
 /// <summary>Returns a standby whose replication lag is within the given limits.</summary>
 [Cmdlet(VerbsCommon.Get, "PgSyncedNode")]
 [OutputType(typeof(SyncedNode))]
+[Ignores(nameof(MaxLagBytes), nameof(MaxLagSec), With = nameof(ForcePrimary))]
 public sealed class GetPgSyncedNodeCommand : ClusterCmdlet
 {
     /// <summary>The maximum replay lag in bytes of WAL. If you specify no limit at all, <c>failover.max_lag</c> applies.</summary>
     [Parameter]
     [ValidateRange(0, long.MaxValue)]
+    [Number(IsSize = true)]
     public long? MaxLagBytes { get; set; }
 
     /// <summary>The maximum replay lag in seconds.</summary>

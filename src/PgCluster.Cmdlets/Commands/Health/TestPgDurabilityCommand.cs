@@ -13,6 +13,7 @@ public sealed class TestPgDurabilityCommand : ClusterCmdlet, ITestCmdlet
     /// (<c>nodes.failure_domain</c>). A node without a failure domain counts as a separate domain. <c>Site</c> is a whole site.
     /// </summary>
     [Parameter(Position = 0)]
+    [Choice]
     public DurabilityScope Survive { get; set; } = DurabilityScope.Node;
 
     /// <inheritdoc cref="ITestCmdlet.Quiet"/>

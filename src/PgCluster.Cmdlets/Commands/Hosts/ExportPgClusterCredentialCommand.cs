@@ -17,6 +17,7 @@ public sealed class ExportPgClusterCredentialCommand : HostCmdlet
 
     /// <summary>What the holder may do. The default is <c>Reader</c>.</summary>
     [Parameter]
+    [Choice]
     public CredentialRole Role { get; set; }
 
     /// <summary>The directory to write. The default is a directory with the holder's name in the current directory.</summary>

@@ -70,6 +70,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     /// </summary>
     [Parameter(ParameterSetName = "New")]
     [ValidateRange(14, 99)]
+    [Number]
     public int? PostgresVersion { get; set; }
 
     /// <summary>

@@ -1,7 +1,6 @@
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
-using PgCluster.Cmdlets.Sessions;
 
 namespace PgCluster.Commands;
 

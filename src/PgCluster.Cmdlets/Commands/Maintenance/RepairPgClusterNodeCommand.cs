@@ -24,6 +24,7 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
     /// another cluster.
     /// </summary>
     [Parameter]
+    [Choice]
     public RepairMethod Method { get; set; }
 
     /// <summary>

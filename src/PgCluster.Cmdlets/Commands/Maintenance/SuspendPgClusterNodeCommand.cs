@@ -8,6 +8,7 @@ namespace PgCluster.Commands;
 /// <summary>Takes a node out of service.</summary>
 [Cmdlet(VerbsLifecycle.Suspend, "PgClusterNode", SupportsShouldProcess = true)]
 [OutputType(typeof(NodeSuspension), typeof(PlanStep))]
+[Ignores(nameof(DrainTimeout), Without = nameof(Drain))]
 public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
 {
     /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>

@@ -28,6 +28,7 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
     /// reported as healthy. Use <c>InRole</c> before you put a node back into service.
     /// </summary>
     [Parameter]
+    [Choice]
     public NodeCondition For { get; set; }
 
     /// <summary>The maximum time to wait, from 1 millisecond to 7 days.</summary>

@@ -9,6 +9,8 @@ namespace PgCluster.Commands;
 /// <summary>Upgrades a cluster to another major version of PostgreSQL while its poolers are paused.</summary>
 [Cmdlet(VerbsData.Update, "PgClusterVersion", DefaultParameterSetName = Upgrade, SupportsShouldProcess = true)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
+[Ignores(nameof(Package), nameof(ExcludeNode), With = nameof(SkipInstall))]
+[Ignores(nameof(Package), With = nameof(Rollback))]
 public sealed class UpdatePgClusterVersionCommand : HostCmdlet
 {
     private const string Upgrade = "Upgrade";
@@ -16,6 +18,7 @@ public sealed class UpdatePgClusterVersionCommand : HostCmdlet
     /// <summary>The new major version.</summary>
     [Parameter(Mandatory = true, Position = 0, ParameterSetName = Upgrade)]
     [ValidateRange(10, 99)]
+    [Number]
     public int To { get; set; }
 
     /// <summary>Only installs the packages, and runs the checks and the rehearsal. Clients are not affected.</summary>

@@ -20,6 +20,7 @@ public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
     /// <summary>The number of concurrent writers.</summary>
     [Parameter]
     [ValidateRange(1, 1000)]
+    [Number]
     public int Writers { get; set; } = 16;
 
     /// <summary>

@@ -1,6 +1,5 @@
 using System.Management.Automation;
 using PgCluster.Cmdlets;
-using PgCluster.Cmdlets.Sessions;
 using PgCluster.Engine.Configuration;
 using PgCluster.Hosts;
 
@@ -11,6 +10,10 @@ namespace PgCluster.Commands;
     VerbsCommon.Add, "PgClusterNode", DefaultParameterSetName = Prepared, SupportsShouldProcess = true,
     ConfirmImpact = ConfirmImpact.Medium)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
+[Ignores(nameof(Package), Without = nameof(Install))]
+[Ignores(nameof(TimeoutSec), With = nameof(NoWait))]
+[Ignores(nameof(DataDirectory), nameof(Weight), nameof(NoFailover), nameof(FailureDomain), With = nameof(Witness))]
+[Ignores(nameof(DataDirectory), nameof(Weight), nameof(NoFailover), nameof(FailureDomain), With = nameof(PoolerOnly))]
 public sealed class AddPgClusterNodeCommand : HostCmdlet
 {
     private const string Prepared = "Prepared";

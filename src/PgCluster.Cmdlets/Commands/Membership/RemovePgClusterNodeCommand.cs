@@ -8,6 +8,7 @@ namespace PgCluster.Commands;
 /// <summary>Removes a standby from the cluster.</summary>
 [Cmdlet(VerbsCommon.Remove, "PgClusterNode", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
+[Ignores(nameof(ExcludeNode), nameof(Package), Without = nameof(Uninstall))]
 public sealed class RemovePgClusterNodeCommand : HostCmdlet
 {
     /// <inheritdoc cref="InvokePgHandoverCommand.Name"/>

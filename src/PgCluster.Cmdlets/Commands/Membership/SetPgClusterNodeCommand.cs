@@ -1,7 +1,6 @@
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
-using PgCluster.Cmdlets.Sessions;
 
 namespace PgCluster.Commands;
 
@@ -15,6 +14,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     private readonly ClusterBatches<SetNodeRequest> _rows = new();
     private readonly HashSet<string> _ignored = [];
     private SetNodeRequest _options = NoOptions;
+    private NodeRow? _rowWithState;
     private bool _isRow;
 
     /// <inheritdoc cref="RepairPgClusterNodeCommand.Name"/>
@@ -96,9 +96,11 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
         // With an option on the command line, the input only selects nodes: its other values may be outdated.
         _isRow = _options == NoOptions && Input.Record?.BaseObject is PSCustomObject
             && ObjectNames.TypeOf(Input.Record) is null or nameof(ClusterNode);
+        _rowWithState = null;
         if (_isRow)
         {
             var row = new NodeRow(Input.Record!);
+            _rowWithState = row.HasState ? row : null;
             _options = row.Read();
             row.UnknownColumns.Where(_ignored.Add).ToList().ForEach(name => WriteWarning($"The column '{name}' is ignored."));
         }
@@ -116,6 +118,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
         {
             // Every row is checked before the first one is applied.
             _rows.Add(Session, (await Client.PrepareAsync(request, cancellationToken)).Plan.Refusal is { } error ? throw error : request);
+            await WarnOfIgnoredCellsAsync(name, pipeline, cancellationToken);
         }
     }, cancellationToken);
 
@@ -133,6 +136,21 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
                 await SetAsync(cluster, row, pipeline, cancellationToken);
             }
         });
+
+    private async Task WarnOfIgnoredCellsAsync(string name, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        if (_rowWithState is not { } row)
+        {
+            return;
+        }
+
+        foreach (var node in (await Client.GetNodesAsync(cancellationToken)).Where(node => node.Name == name))
+        {
+            // Some columns are scripts, which run on the pipeline thread.
+            var warnings = await pipeline.AskAsync(_ => row.CompareWith(node).ToList());
+            warnings.ForEach(pipeline.Warning);
+        }
+    }
 
     private static async Task SetAsync(
         ClusterConnection cluster, SetNodeRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)

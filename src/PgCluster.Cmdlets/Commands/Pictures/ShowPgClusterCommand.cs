@@ -9,6 +9,7 @@ namespace PgCluster.Commands;
 /// <summary>Displays a live view of the nodes, lag, poolers, events and next failover candidate.</summary>
 [Cmdlet(VerbsCommon.Show, "PgCluster")]
 [OutputType(typeof(string))]
+[Ignores(nameof(Interval), With = nameof(Once))]
 public sealed class ShowPgClusterCommand : ClusterCmdlet
 {
     /// <summary>

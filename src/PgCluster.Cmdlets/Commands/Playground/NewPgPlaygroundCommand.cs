@@ -19,11 +19,13 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
 
     /// <summary>The cluster manager. <c>Native</c> means that the PgCluster agents manage the cluster.</summary>
     [Parameter]
+    [Choice]
     public ClusterManager Manager { get; set; }
 
     /// <summary>The number of PostgreSQL servers. Pacemaker requires at least 3. <c>pg01</c> is the first primary.</summary>
     [Parameter]
     [ValidateRange(1, 9)]
+    [Number]
     public int Nodes { get; set; } = 3;
 
     /// <summary>
@@ -32,6 +34,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
     /// </summary>
     [Parameter]
     [ValidateSet("1", "3", "5")]
+    [Number]
     public int? EtcdMembers { get; set; }
 
     /// <summary>
@@ -68,7 +71,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]
-    public int? TimeoutSec { get; set; }
+    public double? TimeoutSec { get; set; }
 
     /// <inheritdoc/>
     protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)

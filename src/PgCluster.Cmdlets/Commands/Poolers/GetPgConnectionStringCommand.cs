@@ -10,6 +10,7 @@ public sealed class GetPgConnectionStringCommand : ClusterCmdlet
 {
     /// <summary>The format of the string. <c>Libpq</c> is a URI that also works with psql and psycopg.</summary>
     [Parameter(Position = 0)]
+    [Choice]
     public ClientDriver Driver { get; set; }
 
     /// <summary>The name of the database in the poolers. The default is <c>postgres.database</c>.</summary>

@@ -26,7 +26,7 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]
-    public int? TimeoutSec { get; set; }
+    public double? TimeoutSec { get; set; }
 
     /// <inheritdoc cref="SuspendPgPoolerCommand.PassThru"/>
     [Parameter]

@@ -25,7 +25,7 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]
-    public int? TimeoutSec { get; set; }
+    public double? TimeoutSec { get; set; }
 
     /// <summary>
     /// The number of seconds after which a pooler resumes automatically. It must be greater than the timeout. The default is
@@ -34,7 +34,7 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     [Parameter]
     [ValidateRange(1, 3600)]
     [Duration(InSeconds = true)]
-    public int? ExpirySec { get; set; }
+    public double? ExpirySec { get; set; }
 
     /// <summary>Returns the new state of the poolers.</summary>
     [Parameter]
@@ -101,5 +101,5 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
         }
     }
 
-    private static TimeSpan? Seconds(int? seconds) => seconds is { } s ? TimeSpan.FromSeconds(s) : null;
+    private static TimeSpan? Seconds(double? seconds) => seconds is { } s ? TimeSpan.FromSeconds(s) : null;
 }

@@ -30,11 +30,13 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     /// <summary>The number of nodes that should have the role <c>Voter</c>, including the primary.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
+    [Number]
     public int Voters { get; set; } = new RoleRequest().Voters;
 
     /// <summary>The number of nodes that should have the role <c>StandBy</c>.</summary>
     [Parameter]
     [ValidateRange(0, int.MaxValue)]
+    [Number]
     public int StandBys { get; set; } = new RoleRequest().StandBys;
 
     /// <summary>
@@ -42,6 +44,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     /// it and adds a warning to the plan.
     /// </summary>
     [Parameter]
+    [Choice]
     public RoleMode Mode { get; set; }
 
     /// <summary>
@@ -56,6 +59,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     /// <summary>The maximum number of changes in the plan. <c>IsComplete</c> is false if more changes are needed.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
+    [Number]
     public int MaxSteps { get; set; } = new RoleRequest().MaxSteps;
 
     /// <inheritdoc/>

@@ -14,6 +14,7 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
     /// </summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
+    [Number]
     public int? MaxSteps { get; set; }
 
     /// <summary>The reason to record in the cluster history. The default is the reasons of the individual changes.</summary>

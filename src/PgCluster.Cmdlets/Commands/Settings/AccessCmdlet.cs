@@ -1,3 +1,5 @@
+using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -5,20 +7,65 @@ namespace PgCluster.Commands;
 /// <summary>The base of the cmdlets that change pg_hba.conf rules. All piped rules of a cluster share one rollout.</summary>
 public abstract class AccessCmdlet : SettingsCmdlet
 {
-    private readonly ClusterBatches<string> _rules = new();
+    private protected const string Lines = "Lines";
+
+    private readonly ClusterBatches<AccessRow> _rows = new();
+    private AccessRow[] _current = [];
+
+    /// <summary>
+    /// A row with the column <c>Rule</c>, or with the columns <c>Type</c>, <c>Database</c>, <c>User</c>, <c>Address</c> and <c>Method</c>.
+    /// If it has both, they must agree.
+    /// </summary>
+    /// <remarks>Unless this set also binds by property name, PowerShell tries only the default set.</remarks>
+    [Parameter(Mandatory = true, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true, ParameterSetName = "Rows")]
+    public PSObject? InputObject { get; set; }
 
     private protected abstract string[] Rules { get; }
 
     /// <inheritdoc/>
+    protected override void PrepareProcess()
+    {
+        base.PrepareProcess();
+        if (InputObject is { } row && !AccessRow.IsRule(row))
+        {
+            throw new PgClusterException(
+                PgCluster.Reason.InvalidArgument,
+                "the input does not name a rule; it needs the column Rule, or Type, Database, User, Address and Method, but has "
+                    + string.Join(", ", row.Properties.Select(column => $"'{column.Name}'")));
+        }
+
+        _current = InputObject is null ? [.. Rules.Select(line => new AccessRow(line))] : AccessRow.Read(InputObject);
+    }
+
+    /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        _rules.Add(Session, Rules);
-        return Input.IsPiped("Rule") ? Task.CompletedTask : EndAsync(pipeline, cancellationToken);
+        var isCopy = !Input.Origins.All(Session.Origin.Matches);
+        _rows.Add(Session, _current.Select(row => row with { IsCopy = isCopy }));
+        var expectsMoreRules = InputObject is not null || Input.IsPiped("Rule");
+        return expectsMoreRules ? Task.CompletedTask : EndAsync(pipeline, cancellationToken);
     }
 
     /// <inheritdoc/>
     protected override Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
-        _rules.RunAsync(pipeline, (cluster, rules) => ChangeAsync(cluster, Request(rules), pipeline, cancellationToken));
+        _rows.RunAsync(pipeline, async (cluster, rows) =>
+        {
+            var selected = await SelectAsync(cluster, rows, pipeline, cancellationToken);
+            await ChangeAsync(cluster, Request([.. selected.Select(row => row.Line).Distinct()]), pipeline, cancellationToken);
+        });
 
     private protected abstract SettingsRequest Request(IReadOnlyList<string> rules);
+
+    /// <summary>Verifies the rows of one cluster, and returns those for the request.</summary>
+    private protected virtual async Task<List<AccessRow>> SelectAsync(
+        ClusterConnection cluster, List<AccessRow> rows, CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        if (!rows.Exists(row => row.IsExported || row.IsComposed))
+        {
+            return rows;
+        }
+
+        var generated = new GeneratedRules(await cluster.Settings.GetAccessAsync(cancellationToken));
+        return rows.FindAll(row => !generated.Contains(row, pipeline.Warning));
+    }
 }

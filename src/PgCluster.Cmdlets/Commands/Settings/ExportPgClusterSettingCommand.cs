@@ -16,6 +16,7 @@ public sealed class ExportPgClusterSettingCommand : ClusterCmdlet
     /// <summary>The number of an earlier revision. The default is the current revision.</summary>
     [Parameter]
     [ValidateRange(1L, long.MaxValue)]
+    [Number]
     public long? Revision { get; set; }
 
     /// <summary>Overwrites an existing file.</summary>

@@ -41,7 +41,17 @@ public sealed class ResetPgClusterSettingCommand : SettingsCmdlet
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        IEnumerable<string?>? nodes = InputObject is { Source: SettingSource.Node or SettingSource.AlterSystem } ? InputObject.Nodes : Node;
+        var isForNodes = InputObject is { Source: SettingSource.Node or SettingSource.AlterSystem };
+        if (isForNodes && InputObject is not { Nodes: [_, ..] })
+        {
+            throw new PgClusterException(
+                PgCluster.Reason.InvalidArgument, $"the row of {InputObject!.Name} has the Source {InputObject.Source}, but no Nodes")
+            {
+                Remedy = "specify the setting and -Node",
+            };
+        }
+
+        IEnumerable<string?>? nodes = isForNodes ? InputObject!.Nodes : Node;
         _values.Add(Session, from name in InputObject is { } row ? [row.Name] : Setting from node in nodes ?? [null] select (name, node));
         return Task.CompletedTask;
     }

@@ -16,7 +16,9 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
 
     private readonly ClusterBatches<SettingAssignment> _batches = new();
     private readonly HashSet<string> _skipped = [];
+    private readonly ClusterBatches<ListedNode> _listed = new();
     private SettingAssignment[] _current = [];
+    private SettingRow? _row;
 
     /// <summary>The new values by name, such as <c>@{ max_connections = 400; work_mem = '64MB' }</c>. Put units in quotes.</summary>
     [Parameter(Mandatory = true, Position = 0, ParameterSetName = Table)]
@@ -60,6 +62,11 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
     protected override void PrepareProcess()
     {
         base.PrepareProcess();
+        if (InputObject?.BaseObject is IDictionary && Value is not null)
+        {
+            throw new PgClusterException(PgCluster.Reason.InvalidArgument, "a piped hashtable has its own values; remove -Value");
+        }
+
         var values = (InputObject, Name) switch
         {
             ({ BaseObject: IDictionary table }, _) => SettingAssignment.OfTable(table, Written),
@@ -67,16 +74,19 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
             (_, { } name) => [SettingAssignment.Of(name, Value, Written)],
             _ => SettingAssignment.OfTable(Setting, Written),
         };
-        var nodes = Input.IsPiped(nameof(Node)) && ObjectNames.TypeOf(Input.Record!) == nameof(ClusterSetting)
-            ? ObjectNames.ScopeOfSetting(Input.Record!)
-            : Node ?? (InputObject is null ? [] : ObjectNames.ScopeOfSetting(InputObject));
+        var selectsNodes = Input.IsPiped(nameof(Node)) && ObjectNames.TypeOf(Input.Record!) == nameof(ClusterSetting);
+        var record = selectsNodes ? Input.Record : InputObject;
+        _row = record is null || record.BaseObject is IDictionary ? null : new(record);
+        var nodes = (selectsNodes ? null : Node) ?? _row?.ReadScope(WriteWarning) ?? [];
         _current = [.. from one in values from node in nodes.DefaultIfEmpty() select one with { Node = node }];
     }
 
     /// <inheritdoc/>
     protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        if (CopiesInput && Value is null && !Input.Origins.All(Session.Origin.Matches) && !SettingsPresentation.IsCopied(_current[0].Name))
+        var session = Session;
+        var isCopy = CopiesInput && !Input.Origins.All(session.Origin.Matches);
+        if (isCopy && Value is null && !SettingsPresentation.IsCopied(_current[0].Name))
         {
             if (_skipped.Add(_current[0].Name))
             {
@@ -86,12 +96,38 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
             return Task.CompletedTask;
         }
 
-        _batches.Add(Session, _current);
+        if (InputObject is not null && Value is null)
+        {
+            _row?.VerifyValue(pipeline.Warning);
+        }
+
+        if (InputObject is not null && _row is { } row && !isCopy)
+        {
+            _listed.Add(session, _current.SelectMany(one => NodesListedFor(one, row)));
+        }
+
+        _batches.Add(session, _current);
         return Node is null && InputObject is null ? EndAsync(pipeline, cancellationToken) : Task.CompletedTask;
     }
 
     /// <inheritdoc/>
-    protected override Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
+    protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        await _listed.RunAsync(pipeline, async (cluster, listed) =>
+        {
+            if (listed.Exists(one => one.HasClusterValue))
+            {
+                ListedNode.Verify(listed, (await cluster.Settings.ListAsync(cancellationToken)).Settings, pipeline.Warning);
+            }
+        });
+        await ApplyAsync(pipeline, cancellationToken);
+    }
+
+    private static IEnumerable<ListedNode> NodesListedFor(SettingAssignment value, SettingRow row) => value.Node is { } own
+        ? [new(value.Name, own, HasClusterValue: false, row.IsExported)]
+        : row.NodesOfClusterValue.Select(node => new ListedNode(value.Name, node, HasClusterValue: true, row.IsExported));
+
+    private Task ApplyAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
         _batches.RunAsync(pipeline, async (cluster, values) =>
         {
             var requests = SettingAssignment.ToRequests(values).Select(request => request with { NoRestart = NoRestart }).ToList();

@@ -26,6 +26,7 @@ public sealed class ComparePgDatabaseCommand : SwitchoverCmdlet
     /// <c>Sample</c> and <c>Full</c> also compare rows. The result is reliable only while neither database receives writes.
     /// </summary>
     [Parameter]
+    [Choice]
     public SwitchoverVerify Verify { get; set; }
 
     /// <inheritdoc/>

@@ -11,11 +11,13 @@ public sealed class GetPgSwitchoverLogCommand : SwitchoverCmdlet
     /// <summary>Returns only messages whose id is greater than this value.</summary>
     [Parameter]
     [ValidateRange(0L, long.MaxValue)]
+    [Number]
     public long After { get; set; }
 
     /// <summary>Returns only this number of the newest messages. The default is all messages.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
+    [Number]
     public int Last { get; set; } = int.MaxValue;
 
     /// <inheritdoc/>

@@ -10,6 +10,7 @@ namespace PgCluster.Commands;
 /// </summary>
 [Cmdlet(VerbsLifecycle.Start, "PgSwitchover", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
 [OutputType(typeof(SwitchoverOperation), typeof(OperationReport), typeof(PlanStep))]
+[Ignores(nameof(ConfigFile), With = nameof(Connection))]
 public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
 {
     private ClusterChoice _choice = null!;
@@ -65,6 +66,11 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
             Result = report => Rollback && report.Outcome != OperationOutcome.Succeeded ? report : WithUris(report),
             OnStop = ("database move", "the active database does not change, and the copied data is kept for the next run"),
         };
+        if (_choice.IsSpecified && move.Plan is { NeedsCluster: false, Refusal: null })
+        {
+            pipeline.Warning("The cluster is not used, because this database move pauses no poolers. That requires -Stop Pooler.");
+        }
+
         if (!await prompt.AskAsync())
         {
             return;
