@@ -10,11 +10,12 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
 {
     private const string InFailedTransaction = "25P02";
     private const string UndefinedTable = "42P01";
+    private const string Pid = "pg_catalog.pg_backend_pid()";
 
     /// <summary>Attempts to catch a pooler at giving one session to two clients: a busy one may hide it once.</summary>
     private const int PoolerRounds = 5;
 
-    private readonly string _lock = Invariant($"select pg_advisory_lock_shared({limits.GlobalLock}), pg_backend_pid()");
+    private readonly string _lock = Invariant($"select pg_catalog.pg_advisory_lock_shared({limits.GlobalLock}), {Pid}");
     private volatile bool _vetted;
     private volatile bool _refused;
 
@@ -94,7 +95,7 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
         var batch = new NpgsqlBatch(connection) { EnableErrorBarriers = true, Timeout = 0 };
         await using var batchGuard = batch.ConfigureAwait(false);
         batch.BatchCommands.Add(new NpgsqlBatchCommand(_lock));
-        batch.BatchCommands.Add(new NpgsqlBatchCommand($"select current_state, pg_backend_pid() from {SwitchoverObjects.Schema}.state"));
+        batch.BatchCommands.Add(new NpgsqlBatchCommand($"select current_state, {Pid} from {SwitchoverObjects.Schema}.state"));
         try
         {
             var reader = await batch.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
@@ -122,13 +123,13 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
     {
         try
         {
-            await ExecuteAsync(connection, "select pg_advisory_unlock_all()").ConfigureAwait(false);
+            await ExecuteAsync(connection, "select pg_catalog.pg_advisory_unlock_all()").ConfigureAwait(false);
         }
         catch (PostgresException exception) when (exception.SqlState == InFailedTransaction)
         {
             // A transaction that failed and was forgotten takes no other command before its end.
             await ExecuteAsync(connection, "rollback").ConfigureAwait(false);
-            await ExecuteAsync(connection, "select pg_advisory_unlock_all()").ConfigureAwait(false);
+            await ExecuteAsync(connection, "select pg_catalog.pg_advisory_unlock_all()").ConfigureAwait(false);
         }
     }
 
@@ -173,7 +174,7 @@ internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverL
 
     private static async Task<int> SessionOfAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        var command = new NpgsqlCommand("select pg_backend_pid()", connection);
+        var command = new NpgsqlCommand($"select {Pid}", connection);
         await using var commandGuard = command.ConfigureAwait(false);
         return (int)(await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false))!;
     }

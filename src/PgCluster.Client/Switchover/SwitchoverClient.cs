@@ -73,6 +73,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             throw new PgClusterException(Reason.PreflightFailed, $"{published.Evidence} -- {published.Remedy}");
         }
 
+        // The target's schema is refused, if need be, before the source is changed.
+        await _away.OnTargetAsync(target => OwnSchema.ExistsAsync(target, cancellationToken));
         await _away.OnSourceAsync(async source =>
         {
             var row = await SwitchoverObjects.ReadAsync(source, cancellationToken);

@@ -22,17 +22,23 @@ internal sealed class DatabaseComparison(SwitchoverDatabases databases, Switchov
                 : "";
             var sides = await Task.WhenAll(Sql.OnAsync(databases.Source, ReadAsync, cancellationToken), ReadAsync(target))
                 .ConfigureAwait(false);
-            await Sql.ExecuteAsync(target, "ROLLBACK; BEGIN; SET LOCAL search_path = pg_catalog", cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(target, $"ROLLBACK; BEGIN; {SessionDefaults.UseSystemPath}", cancellationToken).ConfigureAwait(false);
+            var owners = await DefinitionOwners.ReadAsync(databases.Source, sides[0], target, sides[1], cancellationToken)
+                .ConfigureAwait(false);
             List<DatabaseDifference> found = [];
-            foreach (var pair in DefinitionRules.Differing(sides[0], sides[1]))
+            foreach (var pair in DefinitionRules.Differing(sides[0].Where(IsCompared), sides[1].Where(IsCompared)))
             {
-                if (!pair.DiffersInCodeOnly || !await Reprinter.AreEqualAsync(target, pair, cancellationToken).ConfigureAwait(false))
+                var isOnlyPrintedDifferently = pair.DiffersInCodeOnly && owners.RoleFor(pair.Either) is { } role
+                    && await Reprinter.AreEqualAsync(target, pair, role, cancellationToken).ConfigureAwait(false);
+                if (!isOnlyPrintedDifferently)
                 {
                     found.Add(new(pair.Either.Kind, pair.Either.Name, pair.Source?.Text, pair.Target?.Text));
                 }
             }
 
             return found;
+
+            bool IsCompared(Definition definition) => !(options.NoOwner && DefinitionOwners.IsOwner(definition));
 
             async Task<List<Definition>> ReadAsync(NpgsqlConnection side)
             {

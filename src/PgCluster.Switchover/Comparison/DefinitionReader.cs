@@ -103,7 +103,7 @@ internal static class DefinitionReader
         UNION ALL
         SELECT 'event trigger', evtname::text, '', concat_ws(' ', CASE WHEN evtenabled IN ('D', 'R') THEN 'disabled:' END, 'ON', evtevent, evttags,
           'EXECUTE FUNCTION', evtfoid::regprocedure), '', ''
-        FROM pg_event_trigger e WHERE cardinality(@schemas) = 0 AND evtname <> '{RefusalTriggers.Name}'
+        FROM pg_event_trigger e WHERE cardinality(@schemas) = 0 AND evtname !~ '^{RefusalTriggers.Name}'
           AND e.oid NOT IN (SELECT objid FROM dependent WHERE classid = 'pg_event_trigger'::regclass)
         """;
 
@@ -148,15 +148,16 @@ internal static class DefinitionReader
         """;
 
     // An owner's own privileges follow the ownership. MAINTAIN exists from PostgreSQL 17 on, and is part of ALL there.
-    private const string Privileges = """
-        SELECT 'owner of ' || kind, name, parent, owner::regrole::text, '', '' FROM owned WHERE kind <> 'column' AND @new_owner = ''
+    private const string Privileges = $"""
+        SELECT 'owner of ' || kind, name, parent, owner::regrole::text, '', '' FROM owned WHERE kind <> 'column'
         UNION ALL
         SELECT label, name, parent, coalesce((
             SELECT string_agg(words, ', ' ORDER BY words COLLATE "C") FROM (
               SELECT DISTINCT concat(privilege_type, ' TO ', CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
                 CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END)
               FROM aclexplode(CASE WHEN cardinality(acl) > 0 THEN acl END)
-              WHERE grantee <> owner AND privilege_type <> 'MAINTAIN' AND pg_get_userbyid(grantee) <> @new_owner) AS g (words)), 'none'), '', ''
+              WHERE grantee <> owner AND privilege_type <> 'MAINTAIN' AND pg_get_userbyid(grantee) <> @new_owner
+                AND pg_get_userbyid(grantee) !~ '{ApplyRole.Pattern}') AS g (words)), 'none'), '', ''
         FROM (
           SELECT 'privileges of ' || kind, name, parent, owner, acl FROM owned
           UNION ALL SELECT 'default privileges', (pg_identify_object(tableoid, oid, 0)).identity, '', defaclrole, defaclacl FROM pg_default_acl
@@ -175,7 +176,8 @@ internal static class DefinitionReader
     internal static async Task<List<Definition>> ReadAsync(
         NpgsqlConnection connection, SwitchoverOptions options, string newOwner, CancellationToken cancellationToken)
     {
-        var limits = await Sql.HasTableAsync(connection, Seal.Sequences, cancellationToken).ConfigureAwait(false)
+        var limits = await OwnSchema.ExistsAsync(connection, cancellationToken).ConfigureAwait(false)
+            && await Sql.HasTableAsync(connection, Seal.Sequences, cancellationToken).ConfigureAwait(false)
             ? $"SELECT to_regclass(name), minimum, maximum, cycle FROM {Seal.Sequences}"
             : "SELECT 0::regclass, 0::bigint, 0::bigint, false";
         var all = string.Join(" UNION ALL ", Queries.Select(query => $"({query})"));

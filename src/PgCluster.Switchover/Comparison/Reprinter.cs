@@ -10,14 +10,28 @@ internal static class Reprinter
 {
     private const string Name = "pgcluster_reprint";
     private const string Temporary = $"pg_temp.{Name}";
+    private const string ParserName = "pgcluster_parse";
+    private const string Parser = $"pg_temp.{ParserName}()";
+
+    private const string AllowTemporaryObjects = $"""
+        DECLARE role regrole := (SELECT proowner FROM pg_proc WHERE oid = '{Parser}'::regprocedure);
+        BEGIN
+          IF NOT has_database_privilege(role::oid, current_database(), 'TEMPORARY') THEN
+            EXECUTE format('GRANT TEMPORARY ON DATABASE %I TO %s', current_database(), role);
+          END IF;
+        END
+        """;
 
     /// <summary>False also when a text cannot be parsed.</summary>
     /// <param name="connection">In a transaction that may write. Nothing remains of the call.</param>
-    internal static async Task<bool> AreEqualAsync(NpgsqlConnection connection, DefinitionPair pair, CancellationToken cancellationToken) =>
-        await ReprintAsync(connection, pair.Source!, cancellationToken).ConfigureAwait(false) is { } source
-        && source == await ReprintAsync(connection, pair.Target!, cancellationToken).ConfigureAwait(false);
+    /// <param name="role">Parses the texts, as SQL. Reading a literal can run the checks of a domain.</param>
+    internal static async Task<bool> AreEqualAsync(
+        NpgsqlConnection connection, DefinitionPair pair, string role, CancellationToken cancellationToken) =>
+        await ReprintAsync(connection, pair.Source!, role, cancellationToken).ConfigureAwait(false) is { } source
+        && source == await ReprintAsync(connection, pair.Target!, role, cancellationToken).ConfigureAwait(false);
 
-    private static async Task<string?> ReprintAsync(NpgsqlConnection connection, Definition definition, CancellationToken cancellationToken)
+    private static async Task<string?> ReprintAsync(
+        NpgsqlConnection connection, Definition definition, string role, CancellationToken cancellationToken)
     {
         var (before, text, print) = Recipe(definition);
         try
@@ -26,9 +40,11 @@ internal static class Reprinter
             for (var pass = 0; pass < 2; pass++)
             {
                 // EXECUTE keeps the driver from splitting the text at its semicolons.
-                var create = TableName.Literal($"BEGIN EXECUTE {TableName.Literal(before + text)}; END");
-                var sql =
-                    $"SAVEPOINT reprint; SET LOCAL check_function_bodies = off; DO {create}; {print}; ROLLBACK TO reprint; RELEASE reprint";
+                var body = $"EXECUTE {TableName.Literal(before + text)}; RETURN ({print})";
+                var sql = $"""
+                    SAVEPOINT reprint; SET LOCAL check_function_bodies = off; {OwnerReader.Definition(Parser, role, "text", body)};
+                    DO {TableName.Literal(AllowTemporaryObjects)}; SELECT {Parser}; ROLLBACK TO reprint; RELEASE reprint
+                    """;
                 text = await Sql.ScalarAsync<string>(connection, sql, cancellationToken).ConfigureAwait(false);
             }
 
@@ -48,7 +64,7 @@ internal static class Reprinter
     private static (string Before, string Text, string Print) Recipe(Definition definition) => definition.Kind switch
     {
         "function" => ("", ReplaceFirst(definition.Code, $" {definition.Scope}.", " pg_temp."),
-            "SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = pg_my_temp_schema()"),
+            $"SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = pg_my_temp_schema() AND proname <> '{ParserName}'"),
         "rule" => ($"CREATE TABLE {Temporary} (LIKE {definition.Scope}); ",
             ReplaceFirst(definition.Code, $" TO {definition.Scope}", $" TO {Name}"),
             $"SELECT pg_get_ruledef(oid) FROM pg_rewrite WHERE ev_class = '{Temporary}'::regclass"),

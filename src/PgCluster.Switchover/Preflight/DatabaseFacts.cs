@@ -280,6 +280,9 @@ internal enum DatabaseProblem
 
     /// <summary>It refuses the role.</summary>
     Denied,
+
+    /// <summary>The role is a superuser, and an ordinary role controls the move's schema.</summary>
+    Untrusted,
 }
 
 /// <summary>Client connections of a database that look alike.</summary>

@@ -14,7 +14,6 @@ internal static class FactsReader
     public const string StateTable = "state";
 
     private const int StatementSeconds = 15;
-    private const int TablesAtOnce = 100;
 
     private static readonly TimeSpan CatalogBudget = TimeSpan.FromSeconds(60);
 
@@ -101,7 +100,7 @@ internal static class FactsReader
     private const string Triggers = $"SELECT n.nspname || '.' || c.relname || '.' || g.tgname FROM {ReplicaTriggers.Active} ORDER BY 1";
 
     private const string EventTriggers = $"""
-        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtname <> '{RefusalTriggers.Name}'
+        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtname !~ '^{RefusalTriggers.Name}'
           AND e.evtenabled IN ('A', CASE current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END::"char")
           AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_event_trigger'::regclass AND d.objid = e.oid AND d.deptype = 'e')
         ORDER BY 1
@@ -228,6 +227,10 @@ internal static class FactsReader
                 ProblemText = Invariant($"could not read the system catalogs within {CatalogBudget.TotalSeconds:0} s")
             };
         }
+        catch (PgClusterException e) when (e.Reason == Reason.AccessDenied)
+        {
+            return facts with { Problem = DatabaseProblem.Untrusted, ProblemText = e.Message };
+        }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or SocketException)
         {
             return Failed(facts, e);
@@ -311,6 +314,7 @@ internal static class FactsReader
             return facts;
         }
 
+        hasState &= await OwnSchema.ExistsAsync(connection, cancellationToken).ConfigureAwait(false);
         var relations = await ListAsync(Relations, row => (
             Name: row.GetString(0), Kind: row.GetString(1), Owned: row.GetBoolean(2), Trigger: row.GetBoolean(3), Read: row.GetBoolean(4),
             Write: row.GetBoolean(5), Hides: row.GetBoolean(6), Tablespace: row.GetString(7), Forced: row.GetBoolean(8)))
@@ -396,7 +400,9 @@ internal static class FactsReader
             var holder = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
             await using var holderGuard = holder.ConfigureAwait(false);
             var logical = options.Engine != SwitchoverEngine.Changelog;
-            var from = facts.Source.Catalog.Tables.Count == 0
+
+            // A superuser cannot read safely in a read-only database, which fails another check.
+            var from = facts.Source.Catalog.Tables.Count == 0 || facts.Source is { Superuser: true, ReadOnly: true }
                 ? facts.Source
                 : await Trials.OfRowsAsync(holder, facts.Source, options, cancellationToken).ConfigureAwait(false);
             if (options.CopySchema && from.Catalog.ForeignKeys.Count > 0)
@@ -453,13 +459,19 @@ internal static class FactsReader
         var there = facts.Target.Catalog.Tables.ToDictionary(t => t.Name, t => t.UsersRows);
         var closed = facts.Target.NotReadable.ToHashSet(StringComparer.Ordinal);
         var found = new List<string>();
-        foreach (var tables in facts.Source.Catalog.Tables.Select(t => t.Name).Where(n => there.ContainsKey(n) && !closed.Contains($"{n}"))
-            .Chunk(TablesAtOnce))
+        if (facts.Target is { Superuser: true, ReadOnly: true })
         {
-            var sql = string.Join(
-                " UNION ALL ",
-                tables.Select(n => $"SELECT {TableName.Literal($"{n}")}::text WHERE EXISTS (SELECT FROM ONLY {n.Sql} {there[n]})"));
-            found.AddRange(await ListAsync(connection, sql, null, row => row.GetString(0), cancellationToken).ConfigureAwait(false));
+            return found;
+        }
+
+        var transaction = await connection.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = transaction.ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, Invariant($"SET LOCAL statement_timeout = '{StatementSeconds}s'"), cancellationToken)
+            .ConfigureAwait(false);
+        foreach (var table in facts.Source.Catalog.Tables.Select(t => t.Name).Where(n => there.ContainsKey(n) && !closed.Contains($"{n}")))
+        {
+            var query = $"SELECT 1 AS one FROM ONLY {table.Sql} {there[table]} LIMIT 1";
+            found.AddRange(await OwnerReader.QueryAsync(connection, query, _ => $"{table}", cancellationToken).ConfigureAwait(false));
         }
 
         return found;
@@ -488,7 +500,7 @@ internal static class FactsReader
         await using var transactionGuard = transaction.ConfigureAwait(false);
         await Sql.ExecuteAsync(
             connection,
-            Invariant($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog; SET LOCAL jit = off"),
+            Invariant($"SET LOCAL statement_timeout = '{StatementSeconds}s'; {SessionDefaults.UseSystemPath}; SET LOCAL jit = off"),
             cancellationToken)
             .ConfigureAwait(false);
         return await Sql.QueryAsync(connection, options is null ? sql : CatalogReader.WithValues(sql, options), read, cancellationToken)

@@ -10,7 +10,7 @@ internal sealed record Orphans(IReadOnlyList<string> Found, IReadOnlyList<string
     // Name and query of each, small tables first. One that is NOT VALID arrives as that.
     private const string Keys = $"""
         SELECT o.conname || ' of ' || n.nspname || '.' || c.relname,
-          format('SELECT ROW(%s)::text FROM %s %s c WHERE (%s) AND NOT EXISTS (SELECT FROM %s %s p WHERE %s) LIMIT 1',
+          format('SELECT ROW(%s)::text AS key FROM %s %s c WHERE (%s) AND NOT EXISTS (SELECT FROM %s %s p WHERE %s) LIMIT 1',
             k.columns, CASE c.relkind WHEN 'r' THEN 'ONLY' END, c.oid::regclass, k.filled, CASE p.relkind WHEN 'r' THEN 'ONLY' END, p.oid::regclass, k.same)
         FROM pg_constraint o JOIN pg_class c ON c.oid = o.conrelid JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_class p ON p.oid = o.confrelid,
           LATERAL (
@@ -45,12 +45,17 @@ internal sealed record Orphans(IReadOnlyList<string> Found, IReadOnlyList<string
 
             try
             {
-                found.AddRange(await FactsReader.ListAsync(
-                    source, Invariant($"SET LOCAL statement_timeout = {left}; SET LOCAL row_security = off; {query}"), null,
-                    row => $"{name}, key {row.GetString(0)}", cancellationToken).ConfigureAwait(false));
+                var transaction = await source.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
+                await using var guard = transaction.ConfigureAwait(false);
+                await Sql.ExecuteAsync(
+                    source, Invariant($"SET LOCAL statement_timeout = {left}; SET LOCAL row_security = off"), cancellationToken)
+                    .ConfigureAwait(false);
+                found.AddRange(await OwnerReader.QueryAsync(source, query, row => $"{name}, key {row.GetString(0)}", cancellationToken)
+                    .ConfigureAwait(false));
             }
-            catch (PostgresException e) when (e.InvariantSeverity == "ERROR")
+            catch (Exception e) when (e is PostgresException { InvariantSeverity: "ERROR" } or PgClusterException)
             {
+                // No role may run the code of two tables that have different owners.
                 open.Add(name);
             }
         }

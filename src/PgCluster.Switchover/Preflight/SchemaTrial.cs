@@ -42,7 +42,7 @@ internal static partial class SchemaTrial
         {
             return e.Reason == Reason.MissingProgram
                 ? Untried(name, e.Message)
-                : new(name, CheckStatus.Failed, e.Message, "correct the error, then run Test-PgSwitchover again");
+                : new(name, CheckStatus.Failed, e.Message, e.Remedy ?? "correct the error, then run Test-PgSwitchover again");
         }
     }
 
@@ -57,6 +57,11 @@ internal static partial class SchemaTrial
         var errors = ErrorsIn(said).DistinctBy(error => error.Text).ToList();
         string[] all = [.. errors.Select(error => error.Text + error.Statement).DefaultIfEmpty(said.Trim())];
         var evidence = string.Join("; ", all.Take(Listed)) + (all.Length > Listed ? Invariant($"; and {all.Length - Listed} more") : "");
+        if (said.Contains(RestoreGuard.Refusal, StringComparison.Ordinal))
+        {
+            return Refused(RestoreGuard.Remedy);
+        }
+
         return errors.FirstOrDefault().State switch
         {
             PostgresErrorCodes.OutOfMemory =>

@@ -110,6 +110,7 @@ internal static partial class SwitchoverPreflight
         DatabaseProblem.Denied =>
             Fail(name, $"{side.Address} denied access: {side.ProblemText}", "check the role, its password and privileges, and pg_hba.conf",
                 Reason.PostgresUnavailable),
+        DatabaseProblem.Untrusted => Fail(name, side.ProblemText.Split(" -- ")[0], side.ProblemText.Split(" -- ")[^1], Reason.AccessDenied),
         DatabaseProblem.Uri => Pass(name, ""),
         _ => Pass(name, $"connected to {side.Address} (PostgreSQL {side.Version}) as {side.User}"),
     };

@@ -10,11 +10,12 @@ internal static class Trials
     private const string Begin = "BEGIN; SET LOCAL statement_timeout = '15s'";
 
     // Expressions that call a function of the application: the name, whether it is an index, whether it is a check that may read more than
-    // its row, and a query of it.
+    // its row, a query of some rows, and the two parts of a query of the expression around those rows.
     private const string Expressions = $"""
         SELECT x.kind || ' ' || x.name || ' of ' || n.nspname || '.' || c.relname, x.kind = 'index', x.kind = 'check' AND bool_or(p.provolatile <> 'i'),
-          format('SELECT count(ROW(%s)::text) FROM (SELECT * FROM ONLY %s LIMIT 100) AS %I',
-            concat_ws(', ', pg_get_expr(x.one, c.oid), pg_get_expr(x.two, c.oid)), c.oid::regclass, c.relname)
+          format('SELECT * FROM ONLY %s LIMIT 100', c.oid::regclass),
+          format('SELECT count(ROW(%s)::text) FROM', concat_ws(', ', pg_get_expr(x.one, c.oid), pg_get_expr(x.two, c.oid))),
+          quote_ident(c.relname)
         FROM (
           SELECT 'index', relname, indrelid, indexprs, indpred FROM pg_index JOIN pg_class ON oid = indexrelid
           UNION ALL SELECT 'check', conname, conrelid, conbin, NULL FROM pg_constraint WHERE contype = 'c'
@@ -22,7 +23,7 @@ internal static class Trials
         ) AS x (kind, name, relation, one, two) JOIN pg_class c ON c.oid = x.relation JOIN pg_namespace n ON n.oid = c.relnamespace,
           regexp_matches(concat(x.one, x.two), 'funcid ([0-9]+)', 'g') AS called JOIN pg_proc p ON p.oid = called[1]::oid
         WHERE c.relkind = 'r' AND p.oid >= 16384 AND {CatalogReader.Wanted}
-        GROUP BY 1, 4, x.kind ORDER BY 1
+        GROUP BY 1, 4, 5, 6, x.kind ORDER BY 1
         """;
 
     /// <summary>Adds what only trying shows of the source's types and expressions.</summary>
@@ -30,12 +31,14 @@ internal static class Trials
         NpgsqlConnection source, DatabaseFacts facts, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         // GROUP BY asks for the same equality as an apply worker that looks for a whole row, through arrays, domains and composites.
+        // The query is only parsed, because planning it would evaluate parts of a domain's checks.
         var uncomparable = new List<string>();
         foreach (var type in facts.Catalog.Tables.Where(t => t.Key.Count == 0).SelectMany(t => t.CopiedColumns).Select(c => c.Type)
             .Distinct())
         {
-            if (await TryAsync(source, $"SELECT NULL::{type} WHERE false GROUP BY 1", cancellationToken)
-                .ConfigureAwait(false) is { SqlState: PostgresErrorCodes.UndefinedFunction })
+            var parse = $"PREPARE pgcluster_trial AS SELECT NULL::{type} GROUP BY 1; DEALLOCATE pgcluster_trial";
+            var error = await TryAsync(source, parse, cancellationToken).ConfigureAwait(false);
+            if (error?.SqlState == PostgresErrorCodes.UndefinedFunction)
             {
                 uncomparable.Add(type);
             }
@@ -43,13 +46,15 @@ internal static class Trials
 
         var expressions = await FactsReader.ListAsync(
             source, Expressions, options,
-            row => (Name: row.GetString(0), IsIndex: row.GetBoolean(1), Mutable: row.GetBoolean(2), Query: row.GetString(3)),
+            row => (Name: row.GetString(0), IsIndex: row.GetBoolean(1), Mutable: row.GetBoolean(2), Rows: row.GetString(3),
+                Select: row.GetString(4), Alias: row.GetString(5)),
             cancellationToken).ConfigureAwait(false);
         var bound = new List<PathBoundExpression>();
-        foreach (var (name, isIndex, _, query) in expressions)
+        foreach (var (name, isIndex, _, rows, select, alias) in expressions)
         {
-            var error = await TryAsync(source, $"SET TRANSACTION READ ONLY; SET LOCAL search_path = ''; {query}", cancellationToken)
-                .ConfigureAwait(false);
+            var error = await TryAsync(
+                source, () => OwnerReader.EvaluateAsync(source, rows, item => $"{select} {item} AS {alias}", cancellationToken),
+                cancellationToken).ConfigureAwait(false);
             if (error?.SqlState is PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.UndefinedTable
                 or PostgresErrorCodes.UndefinedObject)
             {
@@ -102,11 +107,17 @@ internal static class Trials
         }
     }
 
-    private static async Task<PostgresException?> TryAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
+    private static Task<PostgresException?> TryAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken) =>
+        TryAsync(connection, () => Sql.ExecuteAsync(connection, sql, cancellationToken), cancellationToken);
+
+    private static async Task<PostgresException?> TryAsync(
+        NpgsqlConnection connection, Func<Task> trial, CancellationToken cancellationToken)
     {
         try
         {
-            await Sql.ExecuteAsync(connection, $"{Begin}; {sql}; ROLLBACK", cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(connection, Begin, cancellationToken).ConfigureAwait(false);
+            await trial().ConfigureAwait(false);
+            await Sql.ExecuteAsync(connection, "ROLLBACK", cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (PostgresException e) when (e.InvariantSeverity == "ERROR")

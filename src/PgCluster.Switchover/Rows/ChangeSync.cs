@@ -3,7 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Brings the rows whose keys are in the source's change log to the target: one snapshot of the source, one transaction of the target.
+/// Brings the rows whose keys are in the source's change log to the target: one snapshot of the source, and one transaction of the target
+/// for every hundred tables.
 /// Its two sessions stay open, so that a sync while clients wait begins at once.
 /// </summary>
 /// <remarks>
@@ -19,6 +20,9 @@ internal sealed class ChangeSync : IAsyncDisposable
 
     // One for all tables: each temporary table takes locks until the commit.
     private const string Keys = "pg_temp.pgcluster_keys";
+
+    // The temporary views for each table take locks until the commit too.
+    private const int TablesAtOnce = 100;
 
     // The dead rows of one large sync would be read by every later one, the last included.
     private const long VacuumFrom = 20_000;
@@ -79,23 +83,24 @@ internal sealed class ChangeSync : IAsyncDisposable
             return 0;
         }
 
-        await SwitchoverSession.BeginApplyAsync(_target, durable: true, cancellationToken).ConfigureAwait(false);
-        string[] scans = WithoutIndexes ? ["SET LOCAL enable_seqscan = on", "SET LOCAL enable_hashjoin = on"] : [];
-        await Sql.ExecuteAsync(_target, [$"CREATE TEMP TABLE {Keys} (key text[]) ON COMMIT DROP", .. scans], cancellationToken)
-            .ConfigureAwait(false);
-
         // A table that was dropped since has no rows to bring.
         var known = changed.Where(c => _tables.ContainsKey(c.Oid)).ToList();
-        await TargetTables.TruncateAsync(_target, [.. known.Where(c => c.Truncated).Select(c => _tables[c.Oid].Name)], cancellationToken)
+        var writer = await BeginAsync(cancellationToken).ConfigureAwait(false);
+        await TargetTables.TruncateAsync(writer, [.. known.Where(c => c.Truncated).Select(c => _tables[c.Oid].Name)], cancellationToken)
             .ConfigureAwait(false);
+        var brought = 0;
         foreach (var change in known.Where(c => c.Keys > 0).OrderBy(c => _tables[c.Oid].FillOrder))
         {
-            await SwitchoverSession.LetGoAsync(
-                source, () => BringAsync(source, _tables[change.Oid], change.Truncate, cancellationToken), cancellationToken)
-                .ConfigureAwait(false);
+            await BringAsync(source, writer, _tables[change.Oid], change.Truncate, cancellationToken).ConfigureAwait(false);
+            brought++;
+            if (brought % TablesAtOnce == 0)
+            {
+                await writer.CommitAsync(cancellationToken).ConfigureAwait(false);
+                writer = await BeginAsync(cancellationToken).ConfigureAwait(false);
+            }
         }
 
-        await Sql.ExecuteAsync(_target, "COMMIT", cancellationToken).ConfigureAwait(false);
+        await writer.CommitAsync(cancellationToken).ConfigureAwait(false);
 
         var changes = changed.Sum(c => c.Changes);
         // Deletes exactly what the snapshot shows: ids of transactions that commit later may be lower than those applied.
@@ -122,18 +127,30 @@ internal sealed class ChangeSync : IAsyncDisposable
         $"t.{TableName.Quote(key)} OPERATOR({TableName.Quote(table.KeyOperatorSchemas[i])}.=) ")
             + Invariant($"(k.key[{i + 1}])::{table.Columns.Single(c => c.Name == key).Type}")));
 
-    private async Task BringAsync(NpgsqlConnection source, SwitchoverTable table, long truncate, CancellationToken cancellationToken)
+    private async Task<OwnerWriter> BeginAsync(CancellationToken cancellationToken)
+    {
+        await SwitchoverSession.BeginApplyAsync(_target, durable: true, cancellationToken).ConfigureAwait(false);
+        string[] scans = WithoutIndexes ? ["SET LOCAL enable_seqscan = on", "SET LOCAL enable_hashjoin = on"] : [];
+        await Sql.ExecuteAsync(_target, [$"CREATE TEMP TABLE {Keys} (key text[]) ON COMMIT DROP", .. scans], cancellationToken)
+            .ConfigureAwait(false);
+        return new OwnerWriter(_target);
+    }
+
+    private async Task BringAsync(
+        NpgsqlConnection source, OwnerWriter writer, SwitchoverTable table, long truncate, CancellationToken cancellationToken)
     {
         var (name, columns) = (table.Name.Sql, string.Join(", ", table.CopiedColumns.Select(c => TableName.Quote(c.Name))));
         var log = Invariant($"FROM {ChangeTracking.Log} AS k WHERE k.tbl = {table.Oid} AND k.key IS NOT NULL AND k.id > {truncate}");
         await PipeAsync(source, $"SELECT DISTINCT k.key {log}", Keys, binary: true, cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(
-            _target, [$"DELETE FROM ONLY {name} AS t USING {Keys} AS k WHERE {SameKey(table)}", $"TRUNCATE {Keys}"], cancellationToken)
+        await writer.DeleteAsync($"ONLY {name} AS t WHERE EXISTS (SELECT FROM {Keys} AS k WHERE {SameKey(table)})", cancellationToken)
             .ConfigureAwait(false);
-        await PipeAsync(
-            source, $"SELECT {columns} FROM ONLY {name} AS t WHERE EXISTS (SELECT {log} AND {SameKey(table)})", $"{name} ({columns})",
-            table.Binary,
-            cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(_target, $"TRUNCATE {Keys}", cancellationToken).ConfigureAwait(false);
+        var role = await PinnedTables.ForInsertAsync(_target, table.Name, cancellationToken).ConfigureAwait(false);
+        await writer.InsertAsync(table, role, CopyAsync, cancellationToken).ConfigureAwait(false);
+
+        Task CopyAsync(string into, bool binary) => OwnerReader.ReadAsync(
+            source, $"SELECT {columns} FROM ONLY {name} AS t WHERE EXISTS (SELECT {log} AND {SameKey(table)})",
+            rows => PipeAsync(source, rows, into, binary, cancellationToken), cancellationToken);
     }
 
     private Task PipeAsync(NpgsqlConnection source, string query, string into, bool binary, CancellationToken cancellationToken) =>

@@ -20,6 +20,7 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
     private const string Run = $"{CatalogReader.OwnSchema}.change_run";
     internal const string RowTrigger = "zz_pgcluster_change_log";
     private const string TruncateTrigger = "zz_pgcluster_change_log_truncate";
+    private const int FunctionsAtOnce = 200;
 
     // A trigger that somebody disabled, even for a moment, is not ENABLE ALWAYS any more: ENABLE TRIGGER makes it an ordinary one.
     private const string Present = """
@@ -65,10 +66,12 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
                 $"CREATE TABLE IF NOT EXISTS {Log} (id bigserial, tbl oid NOT NULL, key text[], PRIMARY KEY (tbl, id))",
                 $"CREATE TABLE IF NOT EXISTS {Run} (run_id uuid PRIMARY KEY)",
                 $"INSERT INTO {Run} VALUES ('{run}') ON CONFLICT DO NOTHING",
+                OwnSchema.RevokeDefaults(connection),
             ],
             cancellationToken).ConfigureAwait(false);
 
         var missing = await MissingAsync(connection, tables, cancellationToken).ConfigureAwait(false);
+        await RenewAsync(connection, tables.Except(missing), cancellationToken).ConfigureAwait(false);
         if (missing.Count > 0)
         {
             await before(missing).ConfigureAwait(false);
@@ -99,6 +102,7 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
         }
 
         await VerifyAsync(connection, tables, cancellationToken).ConfigureAwait(false);
+        await RenewAsync(connection, tables, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(connection, $"UPDATE {Run} SET run_id = '{run}'", cancellationToken).ConfigureAwait(false);
     }
 
@@ -178,12 +182,25 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
     private static string[] Drop(TableName table) =>
         [$"DROP TRIGGER IF EXISTS {RowTrigger} ON {table.Sql}", $"DROP TRIGGER IF EXISTS {TruncateTrigger} ON {table.Sql}"];
 
-    private static string[] Install(SwitchoverTable table)
+    /// <summary>Replaces the functions that an earlier version may have created. That locks no table.</summary>
+    private static async Task RenewAsync(
+        NpgsqlConnection connection, IEnumerable<SwitchoverTable> tables, CancellationToken cancellationToken)
+    {
+        foreach (var some in tables.Chunk(FunctionsAtOnce))
+        {
+            await Sql.ExecuteAsync(connection, some.Select(Definition), cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private static string FunctionOf(SwitchoverTable table) => Invariant($"{CatalogReader.OwnSchema}.log_{table.Oid}");
+
+    private static string Definition(SwitchoverTable table)
     {
         var oid = table.Oid.ToString(CultureInfo.InvariantCulture);
-        var function = $"{CatalogReader.OwnSchema}.log_{oid}";
         var columns = table.Columns.Where(c => table.Key.Contains(c.Name)).ToDictionary(c => c.Name);
-        string Key(string row) => $"ARRAY[{string.Join(", ", table.Key.Select(k => $"{row}.{TableName.Quote(k)}::text"))}]";
+
+        // concat uses the type's output function. A cast to text may be a function of the type's owner.
+        string Key(string row) => $"ARRAY[{string.Join(", ", table.Key.Select(k => $"concat({row}.{TableName.Quote(k)})"))}]";
         var plain = columns.Values.All(
             c => Array.Exists(_plainTypes, t => c.Type == t || c.Type.StartsWith(t + "(", StringComparison.Ordinal)));
         var settings = plain
@@ -208,12 +225,18 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
               RETURN NULL;
             END
             """;
+        return $"CREATE OR REPLACE FUNCTION {FunctionOf(table)}() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER "
+            + $"SET search_path = {SessionDefaults.SystemPath}{settings} AS {TableName.Literal(body)}";
+    }
+
+    private static string[] Install(SwitchoverTable table)
+    {
+        var function = FunctionOf(table);
         var condition = $"WHEN (pg_catalog.current_setting('{SwitchoverSession.ApplyingSetting}', true) IS DISTINCT FROM 'on')";
         return
         [
-            $"CREATE OR REPLACE FUNCTION {function}() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, "
-                + $"pg_temp{settings} "
-                + $"AS {TableName.Literal(body)}",
+            Definition(table),
+            $"REVOKE EXECUTE ON FUNCTION {function}() FROM PUBLIC",
             $"CREATE TRIGGER {RowTrigger} AFTER INSERT OR UPDATE OR DELETE ON {table.Name.Sql} FOR EACH ROW {condition} EXECUTE "
                 + $"FUNCTION {function}()",
             $"CREATE TRIGGER {TruncateTrigger} AFTER TRUNCATE ON {table.Name.Sql} FOR EACH STATEMENT {condition} EXECUTE "

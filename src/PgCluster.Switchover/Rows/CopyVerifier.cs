@@ -15,9 +15,9 @@ internal static class CopyVerifier
     private const int SampledOneIn = 100;
 
     // Names of objects are printed with their schema when none is on the path.
-    private const string Pins = """
+    private const string Pins = $"""
         SET LOCAL DateStyle = 'ISO, YMD'; SET LOCAL IntervalStyle = 'postgres'; SET LOCAL TimeZone = 'UTC'; SET LOCAL extra_float_digits = 3;
-        SET LOCAL bytea_output = 'hex'; SET LOCAL lc_monetary = 'C'; SET LOCAL xmlbinary = 'base64'; SET LOCAL search_path = pg_catalog;
+        SET LOCAL bytea_output = 'hex'; SET LOCAL lc_monetary = 'C'; SET LOCAL xmlbinary = 'base64'; {SessionDefaults.UseSystemPath};
         SET LOCAL quote_all_identifiers = off; SET LOCAL statement_timeout = 0; SET LOCAL jit = off
         """;
 
@@ -99,8 +99,8 @@ internal static class CopyVerifier
         var chosen = mode == SwitchoverVerify.Sample && table is { Key.Count: > 0, Bytes: > SmallTableBytes }
             ? $"{Hash(table.Key)} % {SampledOneIn} = 0"
             : "true";
-        return $"SELECT count(*), count(*) FILTER (WHERE {chosen}), coalesce(sum({row}) FILTER (WHERE {chosen}), "
-            + $"0)::text FROM ONLY {table.Name.Sql} AS r";
+        return $"SELECT count(*) AS total, count(*) FILTER (WHERE {chosen}) AS compared, "
+            + $"coalesce(sum({row}) FILTER (WHERE {chosen}), 0)::text AS digest FROM ONLY {table.Name.Sql} AS r";
     }
 
     private static string Hash(IEnumerable<string> columns) =>
@@ -108,13 +108,9 @@ internal static class CopyVerifier
 
     private static async Task<Digest> DigestAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
     {
-        List<Digest> found = [];
-        await SwitchoverSession.LetGoAsync(
-            connection,
-            async () => found = await Sql.QueryAsync(
-                connection, sql, row => new Digest(row.GetInt64(0), row.GetInt64(1), row.GetString(2)), cancellationToken)
-                .ConfigureAwait(false),
-            cancellationToken).ConfigureAwait(false);
+        var found = await OwnerReader.QueryAsync(
+            connection, sql, row => new Digest(row.GetInt64(0), row.GetInt64(1), row.GetString(2)), cancellationToken)
+            .ConfigureAwait(false);
         return found[0];
     }
 

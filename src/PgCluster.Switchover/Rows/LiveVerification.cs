@@ -153,7 +153,7 @@ internal sealed class LiveVerification(
 }
 
 /// <summary>
-/// Connections to one database whose transactions all see the same moment: REPEATABLE READ with one exported snapshot, read only.
+/// Connections to one database whose transactions all see the same moment: REPEATABLE READ with one exported snapshot.
 /// </summary>
 internal sealed class SnapshotGroup : IAsyncDisposable
 {
@@ -170,13 +170,18 @@ internal sealed class SnapshotGroup : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfLessThan(count, 1);
         var connections = new List<NpgsqlConnection>();
         string? snapshot = null;
+
+        // A superuser reads through temporary objects.
+        var isStandby = await Sql.ScalarAsync(database, "SELECT 1 WHERE pg_is_in_recovery()", cancellationToken)
+            .ConfigureAwait(false) is not null;
         try
         {
             for (var i = 0; i < count; i++)
             {
                 connections.Add(await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false));
+                var mode = Sql.IsSuperuser(connections[i]) && !isStandby ? "READ WRITE" : "READ ONLY";
                 await Sql.ExecuteAsync(
-                    connections[i], "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET LOCAL idle_in_transaction_session_timeout = 0",
+                    connections[i], $"BEGIN ISOLATION LEVEL REPEATABLE READ, {mode}; SET LOCAL idle_in_transaction_session_timeout = 0",
                     cancellationToken).ConfigureAwait(false);
                 if (i == 0)
                 {

@@ -133,7 +133,8 @@ internal sealed class LogicalEngine(
         }
 
         await _back.ForgetPreparedAsync(cancellationToken).ConfigureAwait(false);
-        await _back.SubscribeAsync(databases.TargetUri.ReachedBy(options.TargetUriForSource), cancellationToken).ConfigureAwait(false);
+        await _back.SubscribeAsync(databases.TargetUri.ReachedBy(options.TargetUriForSource), _catalog.Tables, cancellationToken)
+            .ConfigureAwait(false);
         return $"subscription {_back.Name} replicates from the new database to the old one";
     }
 
@@ -217,12 +218,13 @@ internal sealed class LogicalEngine(
         var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
-        await TargetTables.TruncateAsync(target, [.. tables.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+        var writer = new OwnerWriter(target);
+        await TargetTables.TruncateAsync(writer, [.. tables.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
+        await writer.CommitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     private Task SubscribeAsync(CancellationToken cancellationToken) =>
-        _link.SubscribeAsync(databases.SourceUri.ReachedBy(options.SourceUriForTarget), cancellationToken);
+        _link.SubscribeAsync(databases.SourceUri.ReachedBy(options.SourceUriForTarget), _catalog.Tables, cancellationToken);
 
     private async Task ReleaseSnapshotAsync()
     {

@@ -11,7 +11,7 @@ namespace PgCluster.Switchover;
 /// <param name="to">The side that subscribes.</param>
 internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlDataSource to)
 {
-    private const string MarkerTable = "pgcluster_switchover.marker";
+    internal const string MarkerTable = "pgcluster_switchover.marker";
 
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan SlowPoll = TimeSpan.FromMilliseconds(50);
@@ -116,7 +116,7 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
 
     /// <summary>Starts to apply what the slot kept.</summary>
     /// <param name="publisher">How the subscribing server reaches the publishing one.</param>
-    internal async Task SubscribeAsync(LibpqUri publisher, CancellationToken cancellationToken)
+    internal async Task SubscribeAsync(LibpqUri publisher, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
     {
         // One without a slot was about to be dropped when its server, or the run, died.
         await Sql.ExecuteAsync(
@@ -124,26 +124,29 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             $"DO $$ BEGIN IF EXISTS (SELECT FROM pg_subscription WHERE subname = {Literal} AND subslotname IS NULL) THEN DROP SUBSCRIPTION "
                 + $"{Quoted}; END IF; END $$",
             cancellationToken).ConfigureAwait(false);
-        if (await HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
-        {
-            await Sql.ExecuteAsync(to, $"ALTER SUBSCRIPTION {Quoted} ENABLE", cancellationToken).ConfigureAwait(false);
-            return;
-        }
-
         var connection = await to.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
+        string[] names = [.. tables.Select(t => t.Name.Sql), MarkerTable];
+        var appliesAsItsOwner = await ApplyRole.IsNeededAsync(connection, names, cancellationToken).ConfigureAwait(false);
+        var asOwner = appliesAsItsOwner && connection.PostgreSqlVersion.Major >= 16;
 
-        // From PostgreSQL 16 on a worker applies changes as each table's owner, and refuses a table that forces row security on that owner.
-        var asOwner = connection.PostgreSqlVersion.Major >= 16 && await Sql.ScalarAsync<bool>(
-            connection, "SELECT EXISTS (SELECT FROM pg_class WHERE relforcerowsecurity)", cancellationToken).ConfigureAwait(false);
+        // In the same transaction, so that no worker starts as the superuser.
+        var demotion = appliesAsItsOwner && Sql.IsSuperuser(connection) ? ApplyRole.Assignment(name, names) : "";
+        if (await HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
+        {
+            var option = asOwner ? $"ALTER SUBSCRIPTION {Quoted} SET (run_as_owner = true);" : "";
+            await Sql.ExecuteAsync(connection, $"{option} ALTER SUBSCRIPTION {Quoted} ENABLE; {demotion}", cancellationToken)
+                .ConfigureAwait(false);
+            return;
+        }
 
         // The publisher discards what is confirmed to it, so a standby that may be promoted must have it first. The wait slows the apply.
         var hasStandbys = await Sql.ScalarAsync<bool>(
             connection,
             "SELECT current_setting('synchronous_standby_names') <> '' OR EXISTS (SELECT FROM pg_replication_slots WHERE plugin IS NULL)",
             cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(connection, Subscriptions.Create(connection, name, publisher, asOwner, hasStandbys), cancellationToken)
-            .ConfigureAwait(false);
+        var create = Subscriptions.Create(connection, name, publisher, asOwner, hasStandbys);
+        await Sql.ExecuteAsync(connection, $"{create}; {demotion}", cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -261,6 +264,7 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             await Sql.ExecuteAsync(to, $"DROP SUBSCRIPTION {Quoted}", cancellationToken).ConfigureAwait(false);
         }
 
+        await Sql.ExecuteAsync(to, ApplyRole.Removal(name), cancellationToken).ConfigureAwait(false);
         await ForgetPreparedAsync(cancellationToken).ConfigureAwait(false);
 
         // The walsender of a subscription that was just dropped may hold the slot for a moment; one of a server that was cut off has to be

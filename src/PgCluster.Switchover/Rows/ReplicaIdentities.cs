@@ -14,8 +14,8 @@ internal static class ReplicaIdentities
     internal static async Task<int> EnsureAsync(
         NpgsqlDataSource side, IReadOnlyList<SwitchoverTable> tables, TimeProvider time, CancellationToken cancellationToken)
     {
-        await Sql.ExecuteAsync(
-            side, $"CREATE TABLE IF NOT EXISTS {Memory} (relation text PRIMARY KEY, was text NOT NULL)", cancellationToken)
+        const string Create = $"CREATE TABLE IF NOT EXISTS {Memory} (relation text PRIMARY KEY, was text NOT NULL)";
+        await Sql.OnAsync(side, c => Sql.ExecuteAsync(c, [Create, OwnSchema.RevokeDefaults(c)], cancellationToken), cancellationToken)
             .ConfigureAwait(false);
 
         // The catalog is the source's, and may show what an interrupted run has set there.
@@ -59,9 +59,11 @@ internal static class ReplicaIdentities
             var was =
                 await Sql.ScalarAsync(side, $"SELECT was FROM {Memory} WHERE relation = {TableName.Literal(relation)}", cancellationToken)
                     .ConfigureAwait(false);
+            var table = await Sql.ScalarAsync(side, $"SELECT {TableName.Literal(relation)}::regclass::text", cancellationToken)
+                .ConfigureAwait(false);
             await ChangeAsync(
                 side,
-                $"ALTER TABLE {relation} REPLICA IDENTITY {(was == "n" ? "NOTHING" : "DEFAULT")}; DELETE FROM {Memory} WHERE relation = "
+                $"ALTER TABLE {table} REPLICA IDENTITY {(was == "n" ? "NOTHING" : "DEFAULT")}; DELETE FROM {Memory} WHERE relation = "
                     + $"{TableName.Literal(relation)}",
                 relation, time, cancellationToken).ConfigureAwait(false);
         }

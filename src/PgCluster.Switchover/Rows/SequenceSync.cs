@@ -18,9 +18,8 @@ internal static class SequenceSync
     internal static async Task<List<SequencePosition>> ReadAsync(
         NpgsqlConnection connection, IEnumerable<string> sequences, CancellationToken cancellationToken)
     {
-        var queries = sequences.Chunk(Batch)
-            .Select(
-                batch => string.Join(" UNION ALL ", batch.Select(s => $"SELECT {TableName.Literal(s)}, last_value, is_called FROM {s}")));
+        var queries = sequences.Chunk(Batch).Select(batch => PinnedTables.ForSequences(connection, batch)
+            + string.Join(" UNION ALL ", batch.Select(s => $"SELECT {TableName.Literal(s)}, last_value, is_called FROM {s}")));
         return await Sql.QueryAsync(
             connection, string.Join(';', queries), row => new SequencePosition(row.GetString(0), row.GetInt64(1), row.GetBoolean(2)),
             cancellationToken).ConfigureAwait(false);

@@ -96,6 +96,15 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
             ?? await Sql.ScalarAsync<string>(source, "SELECT pg_export_snapshot()", cancellationToken).ConfigureAwait(false);
         var referenced = await TargetTables.ReferencedAsync(target, cancellationToken).ConfigureAwait(false);
 
+        // The parts of a table cannot share the lock that keeps code out of it, so this session holds it for them.
+        await Sql.ExecuteAsync(target, "BEGIN", cancellationToken).ConfigureAwait(false);
+        var roles = new Dictionary<TableName, string?>();
+        foreach (var part in parts.Where(p => p is { Count: > 1, Index: 0 }))
+        {
+            roles[part.Table.Name] = await PinnedTables.ForBulkInsertAsync(target, part.Table, cancellationToken).ConfigureAwait(false);
+        }
+
+        var plan = new CopyPlan(request.Run, snapshot, MayTruncate, roles);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var reporting = new CancellationTokenSource();
         var failures = new ConcurrentQueue<Exception>();
@@ -105,7 +114,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
             foreach (var queue in parts.GroupBy(p => p.Table.FillOrder).OrderBy(g => g.Key).Select(g => new ConcurrentQueue<CopyPart>(g)))
             {
                 await Task.WhenAll(Enumerable.Range(0, Math.Min(Math.Clamp(request.Jobs, 1, 64), queue.Count)).Select(_ => WorkAsync(
-                    queue, failures, snapshot, request.Run, MayTruncate, meter, stop))).ConfigureAwait(false);
+                    queue, failures, plan, meter, stop))).ConfigureAwait(false);
             }
         }
         finally
@@ -122,6 +131,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         }
 
         await Sql.ExecuteAsync(source, "ROLLBACK", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, "ROLLBACK", cancellationToken).ConfigureAwait(false);
         await FlushAsync(target, request.Run, cancellationToken).ConfigureAwait(false);
         var end = meter.Read();
         progress.Report(end);
@@ -154,7 +164,8 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         var missing = catalog.Tables
             .Where(t => !(request.KeepCopied && known.GetValueOrDefault(t.Name)))
             .ToDictionary(t => t.Name, t => request.Truncate || t.OfExtension || known.ContainsKey(t.Name));
-        await TargetTables.TruncateAsync(target, [.. missing.Where(t => t.Value).Select(t => t.Key)], cancellationToken)
+        var writer = new OwnerWriter(target);
+        await TargetTables.TruncateAsync(writer, [.. missing.Where(t => t.Value).Select(t => t.Key)], cancellationToken)
             .ConfigureAwait(false);
         await Sql.ExecuteAsync(
             target,
@@ -164,7 +175,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
             ("run", request.Run),
             ("schemas", missing.Keys.Select(t => t.Schema).ToArray()),
             ("names", missing.Keys.Select(t => t.Name).ToArray())).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+        await writer.CommitAsync(cancellationToken).ConfigureAwait(false);
         return missing;
     }
 
@@ -195,9 +206,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
     }
 
     private async Task WorkAsync(
-        ConcurrentQueue<CopyPart> queue, ConcurrentQueue<Exception> failures, string snapshot, Guid run, Func<CopyPart, bool> mayTruncate,
-        CopyMeter meter,
-        CancellationTokenSource stop)
+        ConcurrentQueue<CopyPart> queue, ConcurrentQueue<Exception> failures, CopyPlan plan, CopyMeter meter, CancellationTokenSource stop)
     {
         try
         {
@@ -205,14 +214,14 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
             await using var sourceGuard = source.ConfigureAwait(false);
             var target = await databases.Target.OpenConnectionAsync(stop.Token).ConfigureAwait(false);
             await using var targetGuard = target.ConfigureAwait(false);
-            await SwitchoverSession.BeginReadAsync(source, snapshot, readOnly: true, stop.Token).ConfigureAwait(false);
+            await SwitchoverSession.BeginCopyAsync(source, plan.Snapshot, stop.Token).ConfigureAwait(false);
             while (queue.TryDequeue(out var part))
             {
                 stop.Token.ThrowIfCancellationRequested();
                 meter.Started(part);
                 try
                 {
-                    await CopyPartAsync(source, target, part, run, mayTruncate(part), meter, stop.Token).ConfigureAwait(false);
+                    await CopyPartAsync(source, target, part, plan, meter, stop.Token).ConfigureAwait(false);
                 }
                 catch (PostgresException e)
                 {
@@ -230,24 +239,25 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
     }
 
     private async Task CopyPartAsync(
-        NpgsqlConnection source, NpgsqlConnection target, CopyPart part, Guid run, bool mayTruncate, CopyMeter meter,
+        NpgsqlConnection source, NpgsqlConnection target, CopyPart part, CopyPlan plan, CopyMeter meter,
         CancellationToken cancellationToken)
     {
         var table = part.Table;
         long bytes = 0;
         await SwitchoverSession.BeginApplyAsync(target, durable: false, cancellationToken).ConfigureAwait(false);
-        var freeze = mayTruncate && await EmptyAsync(target, table.Name, cancellationToken).ConfigureAwait(false);
+        var role = part.Count == 1
+            ? await PinnedTables.ForBulkInsertAsync(target, table, cancellationToken).ConfigureAwait(false)
+            : plan.Roles[table.Name];
+        var freeze = role is null && plan.MayTruncate(part)
+            && await EmptyAsync(target, table.Name, cancellationToken).ConfigureAwait(false);
         var columns = string.Join(", ", table.CopiedColumns.Select(c => TableName.Quote(c.Name)));
-
-        var list = columns.Length > 0 ? $" ({columns})" : "";
-        var from = part.Count == 1 ? table.Name.Sql + list : $"(SELECT {columns} FROM ONLY {table.Name.Sql}{part.Where})";
 
         // The counter may still hold what an earlier transaction of this session inserted.
         var inserted = $"coalesce(pg_stat_get_xact_tuples_inserted({TableName.Literal(table.Name.Sql)}::regclass), 0)";
         var before = await Sql.ScalarAsync<long>(target, $"SELECT {inserted}", cancellationToken).ConfigureAwait(false);
 
-        // The lock on a table in parts is kept: a rewrite of it between two of them would move rows from one to the other.
-        await (part.Count == 1 ? SwitchoverSession.LetGoAsync(source, PipeAsync, cancellationToken) : PipeAsync()).ConfigureAwait(false);
+        var writer = new OwnerWriter(target);
+        await writer.InsertAsync(table, role, part.Count == 1 ? CopyTableAsync : CopyPagesAsync, cancellationToken).ConfigureAwait(false);
         var rows = await Sql.ScalarAsync<long>(
             target,
             string.Create(
@@ -258,14 +268,31 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
                 RETURNING rows
                 """),
             cancellationToken,
-            ("run", run),
+            ("run", plan.Run),
             ("schema", table.Name.Schema),
             ("name", table.Name.Name)).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+        await writer.CommitAsync(cancellationToken).ConfigureAwait(false);
         meter.Finished(part, rows, bytes);
 
-        Task PipeAsync() => CopyPipe.RunAsync(
-            source, from, target, table.Name.Sql + list, table.Binary, freeze,
+        // COPY of a table plans no query and refuses a view, so it runs no code of the owner.
+        Task CopyTableAsync(string into, bool binary)
+        {
+            var from = columns.Length > 0 ? $"{table.Name.Sql} ({columns})" : table.Name.Sql;
+            return SwitchoverSession.LetGoAsync(source, () => PipeAsync(from, into, binary), cancellationToken);
+        }
+
+        // The lock on a table in parts is kept: a rewrite of it between two of them would move rows from one to the other.
+        async Task CopyPagesAsync(string into, bool binary)
+        {
+            await Sql.ExecuteAsync(source, $"LOCK TABLE ONLY {table.Name.Sql} IN ACCESS SHARE MODE", cancellationToken)
+                .ConfigureAwait(false);
+            await OwnerReader.ReadAsync(
+                source, $"SELECT {columns} FROM ONLY {table.Name.Sql}{part.Where}", query => PipeAsync($"({query})", into, binary),
+                cancellationToken).ConfigureAwait(false);
+        }
+
+        Task PipeAsync(string from, string into, bool binary) => CopyPipe.RunAsync(
+            source, from, target, into, binary, freeze,
             count =>
             {
                 bytes += count;
@@ -288,6 +315,11 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         await Sql.ExecuteAsync(target, $"TRUNCATE ONLY {table.Sql}", cancellationToken).ConfigureAwait(false);
         return true;
     }
+
+    /// <summary>What the workers of one copy share.</summary>
+    /// <param name="Roles">For each table in parts, the role that inserts its rows; null for the session's own.</param>
+    private sealed record CopyPlan(
+        Guid Run, string Snapshot, Func<CopyPart, bool> MayTruncate, IReadOnlyDictionary<TableName, string?> Roles);
 }
 
 /// <summary>How tables are copied.</summary>

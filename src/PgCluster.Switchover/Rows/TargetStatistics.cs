@@ -26,7 +26,7 @@ internal static class TargetStatistics
             tables, new ParallelOptions { MaxDegreeOfParallelism = options.Jobs, CancellationToken = cancellationToken },
             async (table, token) =>
             {
-                if (await TryAsync(databases.Target, $"ANALYZE {table.Sql}", token).ConfigureAwait(false) is { } why)
+                if (await TryAsync(databases.Target, table.Sql, $"ANALYZE {table.Sql}", token).ConfigureAwait(false) is { } why)
                 {
                     left.Enqueue($"ANALYZE {table} ({why})");
                 }
@@ -50,7 +50,7 @@ internal static class TargetStatistics
         var failed = new Dictionary<string, string>();
         foreach (var view in views)
         {
-            if (await TryAsync(target, $"REFRESH MATERIALIZED VIEW {view}; ANALYZE {view}", cancellationToken)
+            if (await TryAsync(target, view, $"REFRESH MATERIALIZED VIEW {view}; ANALYZE {view}", cancellationToken)
                 .ConfigureAwait(false) is { } why)
             {
                 failed[view] = why;
@@ -61,15 +61,28 @@ internal static class TargetStatistics
     }
 
     /// <summary>Why it was not done; null when it was. ANALYZE passes over somebody else's table with a warning.</summary>
-    private static async Task<string?> TryAsync(NpgsqlDataSource target, string sql, CancellationToken cancellationToken)
+    private static async Task<string?> TryAsync(NpgsqlDataSource target, string relation, string sql, CancellationToken cancellationToken)
     {
+        // Both commands run the relation's code as its owner.
+        var path = $"""
+            {SessionDefaults.UseApplicationPath} AND ({SessionDefaults.IsPathTrusted} OR EXISTS (
+              SELECT FROM pg_class c JOIN pg_roles r ON r.oid = relowner
+              WHERE c.oid = to_regclass({TableName.Literal(relation)}) AND NOT rolsuper))
+            """;
         var connection = await target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
         string? warning = null;
         connection.Notice += (_, e) => warning = e.Notice.InvariantSeverity == "WARNING" ? e.Notice.MessageText : warning;
         try
         {
-            await Sql.ExecuteAsync(connection, sql, cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(connection, "BEGIN", cancellationToken).ConfigureAwait(false);
+            var isRefresh = sql.StartsWith("REFRESH", StringComparison.Ordinal);
+            if (isRefresh && !await SuperusersViews.MayRefreshAsync(connection, relation, cancellationToken).ConfigureAwait(false))
+            {
+                return "a superuser owns it, and would run the code of an ordinary role";
+            }
+
+            await Sql.ExecuteAsync(connection, $"{path}; {sql}; COMMIT", cancellationToken).ConfigureAwait(false);
             return warning;
         }
         catch (PostgresException e) when (e.InvariantSeverity == "ERROR")

@@ -30,8 +30,9 @@ internal static class TargetTables
 
     /// <summary>Empties tables in the current transaction.</summary>
     internal static async Task TruncateAsync(
-        NpgsqlConnection target, IReadOnlyCollection<TableName> tables, CancellationToken cancellationToken)
+        OwnerWriter writer, IReadOnlyCollection<TableName> tables, CancellationToken cancellationToken)
     {
+        var target = writer.Connection;
         if (tables.Count == 0)
         {
             return;
@@ -42,25 +43,37 @@ internal static class TargetTables
             ("schemas", tables.Select(t => t.Schema).ToArray()),
             ("names", tables.Select(t => t.Name).ToArray())).ConfigureAwait(false);
         var list = string.Join(", ", tables.Select(t => $"ONLY {t.Sql}").Concat(roots.Select(t => t.Sql)));
-        await Sql.ExecuteAsync(target, "SAVEPOINT pgcluster_truncate", cancellationToken).ConfigureAwait(false);
-        try
+        if (await PinnedTables.MayTruncateAsync(target, tables.Concat(roots), list, cancellationToken).ConfigureAwait(false)
+            && await TryTruncateAsync(target, list, cancellationToken).ConfigureAwait(false))
         {
-            await Sql.ExecuteAsync(target, $"TRUNCATE {list}", cancellationToken).ConfigureAwait(false);
-        }
-        catch (PostgresException e) when (e.SqlState == ForeignKeyInTheWay)
-        {
-            // A table that is not moved refers to one of these: it keeps its rows, and these lose theirs one by one.
-            await Sql.ExecuteAsync(
-                target,
-                ["ROLLBACK TO SAVEPOINT pgcluster_truncate", .. tables.Select(t => $"DELETE FROM ONLY {t.Sql}")],
-                cancellationToken).ConfigureAwait(false);
+            return;
         }
 
-        await Sql.ExecuteAsync(target, "RELEASE SAVEPOINT pgcluster_truncate", cancellationToken).ConfigureAwait(false);
+        foreach (var table in tables)
+        {
+            await writer.DeleteAsync($"ONLY {table.Sql}", cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Tables that a foreign key of another table refers to: they cannot be truncated alone.</summary>
     internal static async Task<HashSet<TableName>> ReferencedAsync(NpgsqlConnection target, CancellationToken cancellationToken) =>
         [.. await Sql.QueryAsync(target, Referenced, row => new TableName(row.GetString(0), row.GetString(1)), cancellationToken)
             .ConfigureAwait(false)];
+
+    /// <summary>False if a table that is not moved refers to one of these.</summary>
+    private static async Task<bool> TryTruncateAsync(NpgsqlConnection target, string list, CancellationToken cancellationToken)
+    {
+        const string Savepoint = "SAVEPOINT pgcluster_truncate";
+        try
+        {
+            await Sql.ExecuteAsync(target, [Savepoint, $"TRUNCATE {list}", $"RELEASE {Savepoint}"], cancellationToken)
+                .ConfigureAwait(false);
+            return true;
+        }
+        catch (PostgresException e) when (e.SqlState == ForeignKeyInTheWay)
+        {
+            await Sql.ExecuteAsync(target, [$"ROLLBACK TO {Savepoint}", $"RELEASE {Savepoint}"], cancellationToken).ConfigureAwait(false);
+            return false;
+        }
+    }
 }

@@ -155,7 +155,10 @@ internal sealed class Direction : IAsyncDisposable
     {
         try
         {
-            return await Sql.OnAsync(database, use, CancellationToken.None).ConfigureAwait(false);
+            var connection = await database.OpenConnectionAsync(CancellationToken.None).ConfigureAwait(false);
+            await using var guard = connection.ConfigureAwait(false);
+            await SessionDefaults.RequireAppliedAsync(connection, CancellationToken.None).ConfigureAwait(false);
+            return await use(connection).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

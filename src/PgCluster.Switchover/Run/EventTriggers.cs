@@ -15,7 +15,7 @@ internal static class EventTriggers
         SELECT string_agg(format('ALTER EVENT TRIGGER %I %s;', evtname, CASE evtenabled WHEN 'A' THEN 'ENABLE' ELSE 'DISABLE' END), '')
           || 'CREATE TABLE IF NOT EXISTS {Memory} (name text PRIMARY KEY, always boolean NOT NULL); INSERT INTO {Memory} VALUES '
           || string_agg(format('(%L, %L)', evtname, evtenabled = 'A'), ', ') || ' ON CONFLICT DO NOTHING'
-        FROM pg_event_trigger WHERE evtenabled IN ('A', 'R') AND evtname <> '{RefusalTriggers.Name}' AND pg_has_role(evtowner, 'USAGE')
+        FROM pg_event_trigger WHERE evtenabled IN ('A', 'R') AND evtname !~ '^{RefusalTriggers.Name}' AND pg_has_role(evtowner, 'USAGE')
         """;
 
     private const string Restore = $"""

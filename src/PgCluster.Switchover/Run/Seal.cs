@@ -29,6 +29,13 @@ internal static class Seal
         FROM {Functions}
         """;
 
+    // Keeps the name of sequence s.id from being given to a view, as PinnedTables does.
+    private const string Pin = """
+        IF current_setting('is_superuser') = 'on' THEN
+          PERFORM FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = s.id FOR KEY SHARE;
+        END IF;
+        """;
+
     // The first ALTER changes nothing and takes the lock that nextval waits for. A sequence at the limit of its type stays open.
     private const string SealSequences = $"""
         DECLARE s record; v bigint; was_called boolean;
@@ -36,6 +43,7 @@ internal static class Seal
           FOR s IN SELECT given, seqrelid::regclass AS id, q.* FROM unnest(@names) AS given JOIN pg_sequence q ON seqrelid = to_regclass(given)
               JOIN pg_class c ON c.oid = seqrelid
             WHERE pg_has_role(relowner, 'USAGE') AND NOT EXISTS (SELECT FROM {Sequences} WHERE name = given) LOOP
+            {Pin}
             BEGIN
               EXECUTE format('ALTER SEQUENCE %s START %s', s.id, s.seqstart);
               EXECUTE format('SELECT last_value, is_called FROM %s', s.id) INTO v, was_called;
@@ -53,6 +61,7 @@ internal static class Seal
         DECLARE s record;
         BEGIN
           FOR s IN SELECT m.*, to_regclass(name) AS id FROM {Sequences} m WHERE name = ANY (@names) AND to_regclass(name) IS NOT NULL LOOP
+            {Pin}
             EXECUTE format('ALTER SEQUENCE %s %s CYCLE START %s MINVALUE %s MAXVALUE %s',
               s.id, CASE WHEN NOT s.cycle THEN 'NO' END, s.start, s.minimum, s.maximum);
             EXECUTE format('SELECT setval(%L, last_value, %L) FROM %1$s', s.id, s.called);

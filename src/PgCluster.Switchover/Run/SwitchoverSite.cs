@@ -148,11 +148,15 @@ internal sealed class SwitchoverSite(
         await using var guard = target.ConfigureAwait(false);
         await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
         var filled = there.Tables.Where(t => ours.Contains(t.Name)).ToLookup(t => t.OfExtension);
-        await TargetTables.TruncateAsync(target, broughtSchema ? [] : [.. filled[false].Select(t => t.Name)], cancellationToken)
+        var writer = new OwnerWriter(target);
+        await TargetTables.TruncateAsync(writer, broughtSchema ? [] : [.. filled[false].Select(t => t.Name)], cancellationToken)
             .ConfigureAwait(false);
-        await Sql.ExecuteAsync(
-            target, [.. filled[true].Select(t => $"DELETE FROM ONLY {t.Name.Sql} {t.UsersRows}"), "COMMIT"], cancellationToken)
-            .ConfigureAwait(false);
+        foreach (var table in filled[true])
+        {
+            await writer.DeleteAsync($"ONLY {table.Name.Sql} {table.UsersRows}", cancellationToken).ConfigureAwait(false);
+        }
+
+        await writer.CommitAsync(cancellationToken).ConfigureAwait(false);
         await LargeObjectSync.RemoveAsync(target, cancellationToken).ConfigureAwait(false);
     }
 
@@ -170,6 +174,9 @@ internal sealed class SwitchoverSite(
 
     public async Task<string> GuardAsync(CancellationToken cancellationToken)
     {
+        // An interrupted run with -CopySchema may have been continued without it.
+        await RestoreGuard.AllowDdlAsync(databases.Target, cancellationToken).ConfigureAwait(false);
+
         // Only now does the target show who can read all of its tables.
         await Sql.OnAsync(databases.Target, target => SwitchoverObjects.ShareAsync(target, cancellationToken), cancellationToken)
             .ConfigureAwait(false);

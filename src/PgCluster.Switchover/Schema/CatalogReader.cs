@@ -140,7 +140,7 @@ internal static class CatalogReader
 
         // Types and expressions are printed with a schema unless the role's search_path shows it: two roles would see two texts.
         await Sql.ExecuteAsync(
-            connection, $"SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; {TableLocks.GiveWay}", cancellationToken)
+            connection, $"{SessionDefaults.UseSystemPath}; SET LOCAL jit = off; {TableLocks.GiveWay}", cancellationToken)
             .ConfigureAwait(false);
         var columns = (await ListAsync(Columns, row => (Table: row.GetFieldValue<uint>(0), Column: new SwitchoverColumn(
             row.GetString(1), row.GetString(2), row.GetBoolean(3), row.GetBoolean(4), row.GetString(5), row.GetString(6), row.GetString(7),

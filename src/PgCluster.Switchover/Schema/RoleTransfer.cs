@@ -9,7 +9,7 @@ namespace PgCluster.Switchover;
 internal static class RoleTransfer
 {
     // Only the attributes that are set: others than a superuser may not even name some of them.
-    private const string Statements = """
+    private const string Statements = $"""
         SELECT 1, concat_ws(' ', 'CREATE ROLE', quote_ident(rolname), CASE WHEN rolsuper THEN 'SUPERUSER' END, CASE WHEN NOT rolinherit THEN 'NOINHERIT' END,
           CASE WHEN rolcreaterole THEN 'CREATEROLE' END, CASE WHEN rolcreatedb THEN 'CREATEDB' END, CASE WHEN rolcanlogin THEN 'LOGIN' END,
           CASE WHEN rolreplication THEN 'REPLICATION' END, CASE WHEN rolbypassrls THEN 'BYPASSRLS' END, 'CONNECTION LIMIT', rolconnlimit,
@@ -24,7 +24,7 @@ internal static class RoleTransfer
               bool_or(admin_option)::text, bool_or((j ->> 'inherit_option')::bool)::text, bool_or((j ->> 'set_option')::bool)::text)
             WHEN bool_or(admin_option) THEN ' WITH ADMIN OPTION' ELSE '' END, u.rolname
         FROM pg_auth_members m JOIN pg_roles r ON r.oid = roleid JOIN pg_roles u ON u.oid = member, to_jsonb(m) AS j
-        WHERE (r.rolname = ANY (@roles) OR u.rolname = ANY (@roles))
+        WHERE (r.rolname = ANY (@roles) OR u.rolname = ANY (@roles)) AND u.rolname !~ '{ApplyRole.Pattern}'
           -- Before PostgreSQL 16 a member can always become the role; from 16 on the creator of a role administers it already.
           AND (j ->> 'set_option' IS DISTINCT FROM 'false' OR (@options AND (u.rolname <> @maker OR (j ->> 'inherit_option')::bool)))
         GROUP BY r.rolname, u.rolname
@@ -37,7 +37,7 @@ internal static class RoleTransfer
 
     /// <summary>The roles to make; predefined ones come with the server.</summary>
     internal static string[] Missing(IEnumerable<string> source, IEnumerable<string> target) =>
-        [.. source.Except(target).Where(role => !role.StartsWith("pg_", StringComparison.Ordinal))];
+        [.. source.Except(target).Where(role => !role.StartsWith("pg_", StringComparison.Ordinal) && !ApplyRole.IsOne(role))];
 
     /// <summary>Makes all of them or none, with attributes, verifiers, memberships, comments and settings.</summary>
     /// <param name="source">Where they are.</param>

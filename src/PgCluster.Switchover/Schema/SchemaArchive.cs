@@ -5,15 +5,21 @@ namespace PgCluster.Switchover;
 /// <summary>The source's schema as a file of pg_dump, from which pg_restore brings chosen entries to the target.</summary>
 internal sealed class SchemaArchive : IDisposable
 {
+    private const string Begin = $"SET client_encoding = 'UTF8'; BEGIN; {SessionDefaults.UseSystemPath};";
+
     private readonly string _directory = Directory.CreateTempSubdirectory("pgcluster-schema-").FullName;
     private readonly SwitchoverDatabases _databases;
     private readonly SwitchoverOptions _options;
     private readonly TimeProvider _time;
+    private int _scripts;
 
     private SchemaArchive(SchemaTool tool, SwitchoverDatabases databases, SwitchoverOptions options, TimeProvider time) =>
         (Tool, _databases, _options, _time) = (tool, databases, options, time);
 
     internal SchemaTool Tool { get; }
+
+    /// <summary>True if the restore needs the <see cref="RestoreGuard"/>.</summary>
+    internal bool IsGuarded { get; private set; }
 
     private string DumpFile => Path.Combine(_directory, "schema.dump");
 
@@ -36,7 +42,8 @@ internal sealed class SchemaArchive : IDisposable
         var archive = new SchemaArchive(tool!, databases, options, time);
         try
         {
-            await archive.WriteAsync(cancellationToken).ConfigureAwait(false);
+            await SwitchoverSession.GuardAsync("reading the source's schema", () => archive.WriteAsync(cancellationToken))
+                .ConfigureAwait(false);
             return archive;
         }
         catch
@@ -67,32 +74,70 @@ internal sealed class SchemaArchive : IDisposable
         }
     }
 
+    /// <summary>Restores what the rows need, in one transaction.</summary>
+    internal async Task RestoreTablesAsync(List<SchemaEntry> entries, CancellationToken cancellationToken)
+    {
+        if (!IsGuarded)
+        {
+            await RestoreAsync(entries, ["--single-transaction"], asReplica: false, cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
+        await RestoreGuardedAsync(entries, RestoreGuard.ForbidDdl, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Restores entries under the <see cref="RestoreGuard"/>. pg_restore cannot add statements to its transaction.</summary>
+    /// <param name="last">Statements that precede the commit.</param>
+    internal async Task RestoreGuardedAsync(List<SchemaEntry> entries, string last, CancellationToken cancellationToken)
+    {
+        if (entries.Count == 0)
+        {
+            return;
+        }
+
+        string[] scripts =
+        [
+            await WriteScriptAsync([Begin], cancellationToken).ConfigureAwait(false),
+            .. await WriteGuardedAsync(entries, cancellationToken).ConfigureAwait(false),
+            await WriteScriptAsync([last, "COMMIT;"], cancellationToken).ConfigureAwait(false),
+        ];
+        var psql = await PsqlAsync(["--set=ON_ERROR_STOP=on", .. scripts], cancellationToken).ConfigureAwait(false);
+        await RunAsync(psql, cancellationToken).ConfigureAwait(false);
+    }
+
     /// <summary>Restores the entries in a transaction that is rolled back. Returns psql's errors, or null if there is none.</summary>
     /// <param name="first">Statements that the entries depend on.</param>
-    internal async Task<string?> TryAsync(IEnumerable<string> first, List<SchemaEntry> entries, CancellationToken cancellationToken)
+    /// <param name="tables">The entries of pre-data.</param>
+    /// <param name="rest">The entries of post-data.</param>
+    internal async Task<string?> TryAsync(
+        IEnumerable<string> first, List<SchemaEntry> tables, List<SchemaEntry> rest, CancellationToken cancellationToken)
     {
-        var (begin, script) = (Path.Combine(_directory, "begin.sql"), Path.Combine(_directory, "schema.sql"));
-        await File.WriteAllLinesAsync(begin, ["SET client_encoding = 'UTF8'; BEGIN;", .. first.Select(s => s + ";")], cancellationToken)
-            .ConfigureAwait(false);
-        var restore = await RestoreArgumentsAsync(entries, cancellationToken).ConfigureAwait(false);
-        await RunAsync(new(Tool.Restore, ["--file=" + script, .. restore]), cancellationToken).ConfigureAwait(false);
-        var psql = await OnTargetAsync(
-            Path.Combine(Path.GetDirectoryName(Tool.Dump)!, "psql" + Path.GetExtension(Tool.Dump)),
+        var attachments = rest.FindAll(e => IsGuarded && RestoreGuard.IsAttachment(e));
+        string[] scripts =
+        [
+            await WriteScriptAsync([Begin, .. first.Select(s => s + ";")], cancellationToken).ConfigureAwait(false),
+            .. await WriteGuardedAsync(tables, cancellationToken).ConfigureAwait(false),
+            await WriteEntriesAsync([.. rest.Except(attachments)], cancellationToken).ConfigureAwait(false),
+            .. await WriteGuardedAsync(attachments, cancellationToken).ConfigureAwait(false),
+        ];
+        var psql = await PsqlAsync(
             [
-                "--no-psqlrc", "--quiet", "--echo-errors", "--set=ON_ERROR_ROLLBACK=on", "--set=VERBOSITY=verbose", "--file=" + begin,
-                "--file=" + script, "--command=ROLLBACK", @"--command=\echo :LAST_ERROR_SQLSTATE"
+                "--echo-errors", "--set=ON_ERROR_ROLLBACK=on", "--set=VERBOSITY=verbose", .. scripts, "--command=ROLLBACK",
+                @"--command=\echo :LAST_ERROR_SQLSTATE"
             ],
-            asReplica: false, cancellationToken).ConfigureAwait(false);
+            cancellationToken).ConfigureAwait(false);
         var (code, output, error) =
             await ProgramRunner.RunAsync(psql, Timeout.InfiniteTimeSpan, _time, cancellationToken).ConfigureAwait(false);
-        return code == 0 && output.TrimEnd().EndsWith(PostgresErrorCodes.SuccessfulCompletion, StringComparison.Ordinal) ? null : error;
+        return code == 0 && output.TrimEnd().EndsWith(PostgresErrorCodes.SuccessfulCompletion, StringComparison.Ordinal)
+            ? null
+            : RestoreGuard.Explain(error);
     }
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     private static bool IsOurs(SchemaEntry entry) => (entry.Is("TRIGGER") || entry.Is("EVENT TRIGGER"))
         && (entry.Text.Contains($" {ChangeTracking.RowTrigger}", StringComparison.Ordinal)
-            || entry.Text.Contains($" {RefusalTriggers.Name} ", StringComparison.Ordinal));
+            || entry.Text.Contains($" {RefusalTriggers.Name}", StringComparison.Ordinal));
 
     private static async Task<IReadOnlyDictionary<string, string?>> EnvironmentAsync(
         NpgsqlDataSource database, LibpqUri uri, bool asReplica, CancellationToken cancellationToken) => ClientEnvironment.Of(
@@ -101,12 +146,66 @@ internal sealed class SchemaArchive : IDisposable
             $"connecting to {uri}", () => SessionDefaults.OptionsAsync(database, uri, asReplica, cancellationToken))
             .ConfigureAwait(false));
 
-    private async Task WriteAsync(CancellationToken cancellationToken)
+    private Task<ProgramCommand> PsqlAsync(string[] arguments, CancellationToken cancellationToken) => OnTargetAsync(
+        Path.Combine(Path.GetDirectoryName(Tool.Dump)!, "psql" + Path.GetExtension(Tool.Dump)), ["--no-psqlrc", "--quiet", .. arguments],
+        asReplica: false, cancellationToken);
+
+    /// <summary>Returns the arguments with which psql restores the entries, under the guard if that is needed.</summary>
+    private async Task<string[]> WriteGuardedAsync(List<SchemaEntry> entries, CancellationToken cancellationToken)
     {
+        if (entries.Count == 0)
+        {
+            return [];
+        }
+
+        var script = await WriteEntriesAsync(entries, cancellationToken).ConfigureAwait(false);
+        if (!IsGuarded)
+        {
+            return [script];
+        }
+
+        var begin = await WriteScriptAsync([RestoreGuard.Begin], cancellationToken).ConfigureAwait(false);
+        var end = await WriteScriptAsync([RestoreGuard.End], cancellationToken).ConfigureAwait(false);
+        return [begin, script, end];
+    }
+
+    /// <summary>Returns psql's argument for the new file.</summary>
+    private async Task<string> WriteScriptAsync(string[] statements, CancellationToken cancellationToken)
+    {
+        var file = NextScript();
+        await File.WriteAllLinesAsync(file, statements, cancellationToken).ConfigureAwait(false);
+        return "--file=" + file;
+    }
+
+    /// <inheritdoc cref="WriteScriptAsync"/>
+    private async Task<string> WriteEntriesAsync(List<SchemaEntry> entries, CancellationToken cancellationToken)
+    {
+        var file = "--file=" + NextScript();
+        var restore = await RestoreArgumentsAsync(entries, cancellationToken).ConfigureAwait(false);
+        await RunAsync(new(Tool.Restore, [file, .. restore]), cancellationToken).ConfigureAwait(false);
+        return file;
+    }
+
+    private string NextScript()
+    {
+        _scripts++;
+        return Path.Combine(_directory, Invariant($"schema-{_scripts}.sql"));
+    }
+
+    private async Task<bool> WriteAsync(CancellationToken cancellationToken)
+    {
+        // The guard inspects the same snapshot that pg_dump writes.
+        var source = await _databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var sourceGuard = source.ConfigureAwait(false);
+        await SwitchoverSession.BeginReadAsync(source, snapshot: null, readOnly: true, cancellationToken).ConfigureAwait(false);
+        IsGuarded = await Sql.OnAsync(
+            _databases.Target, target => RestoreGuard.IsNeededAsync(source, target, _options, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
+        var snapshot = await Sql.ScalarAsync(source, "SELECT pg_export_snapshot()", cancellationToken).ConfigureAwait(false);
         List<string> arguments =
         [
             "--schema-only", "--format=custom", "--no-password", "--no-publications", "--no-subscriptions", "--no-tablespaces",
-            "--lock-wait-timeout=30s",
+            "--lock-wait-timeout=30s", "--snapshot=" + snapshot,
             "--exclude-schema=" + CatalogReader.OwnSchema, "--file=" + DumpFile,
             .. _options.Schemas.Select(s => "--schema=" + TableName.Quote(s)),
         ];
@@ -119,6 +218,7 @@ internal sealed class SchemaArchive : IDisposable
         var environment = await EnvironmentAsync(_databases.Source, _databases.SourceUri, asReplica: false, cancellationToken)
             .ConfigureAwait(false);
         await RunAsync(new(Tool.Dump, arguments) { Environment = environment }, cancellationToken).ConfigureAwait(false);
+        return true;
     }
 
     private async Task<string[]> RestoreArgumentsAsync(List<SchemaEntry> entries, CancellationToken cancellationToken)
@@ -139,7 +239,7 @@ internal sealed class SchemaArchive : IDisposable
     {
         var (code, output, error) = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, _time, cancellationToken)
             .ConfigureAwait(false);
-        var said = Invariant($"'{command.FileName}' failed with exit code {code}: {error.Trim()}");
+        var said = Invariant($"'{command.FileName}' failed with exit code {code}: {RestoreGuard.Explain(error).Trim()}");
 
         // The programs give no SQLSTATE.
         return code == 0 ? output

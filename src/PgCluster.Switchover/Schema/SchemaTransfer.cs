@@ -54,6 +54,11 @@ internal sealed class SchemaTransfer(
           UNION ALL SELECT 'pg_event_trigger'::regclass, oid FROM pg_event_trigger) AS o, pg_identify_object(o.classid, o.oid, 0) AS i
         """;
 
+    private const string AttachedExpressionIndexes = """
+        SELECT indexrelid FROM pg_index
+        WHERE (indexprs IS NOT NULL OR indpred IS NOT NULL) AND indexrelid IN (SELECT unnest(ARRAY[inhrelid, inhparent]) FROM pg_inherits)
+        """;
+
     // pg_dump brings the extensions of chosen schemas, but not the schemas that they are in.
     private const string ExtensionSchemas = """
         SELECT format('DO %L', format('BEGIN IF to_regnamespace(%L) IS NULL THEN CREATE SCHEMA %I; %s END IF; END', quote_ident(nspname), nspname, (
@@ -69,6 +74,8 @@ internal sealed class SchemaTransfer(
         "foreign-data wrapper",
         "foreign table", "event trigger", "operator family", "operator class", "composite type", "statistics object",
     ];
+
+    private static readonly string[] Serially = ["--exit-on-error"];
 
     private SchemaArchive? _archive;
 
@@ -101,7 +108,7 @@ internal sealed class SchemaTransfer(
         }
 
         var entries = await PreDataEntriesAsync(archive, cancellationToken).ConfigureAwait(false);
-        await archive.RestoreAsync(entries, ["--single-transaction"], asReplica: false, cancellationToken).ConfigureAwait(false);
+        await archive.RestoreTablesAsync(entries, cancellationToken).ConfigureAwait(false);
         return Invariant(
             $"tables and types copied with pg_dump {archive.Tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
@@ -117,12 +124,15 @@ internal sealed class SchemaTransfer(
             ? await RoleTransfer.StatementsAsync(databases.Source, databases.Target, withVerifiers: false, cancellationToken)
                 .ConfigureAwait(false)
             : [];
+        var (rest, _) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
+
+        // The session keeps an index's expressions as it first planned them, and the guard must find them unchanged when it attaches one.
+        var attached = await NamesAsync(databases.Source, AttachedExpressionIndexes, cancellationToken).ConfigureAwait(false);
+        var early = rest.FindAll(e => archive.IsGuarded && e.Is("INDEX") && attached.Contains(Invariant($"{e.Oid}")));
         return await archive.TryAsync(
             [.. roles.Select(r => r.Text), .. await ExtensionSchemasAsync(cancellationToken).ConfigureAwait(false)],
-            [
-                .. await PreDataEntriesAsync(archive, cancellationToken).ConfigureAwait(false),
-                .. (await MissingAsync(archive, cancellationToken).ConfigureAwait(false)).Missing,
-            ],
+            [.. await PreDataEntriesAsync(archive, cancellationToken).ConfigureAwait(false), .. early],
+            [.. rest.Except(early).Except(ForOwners(archive, rest))],
             cancellationToken).ConfigureAwait(false);
     }
 
@@ -147,19 +157,38 @@ internal sealed class SchemaTransfer(
 
         // Event triggers come last, because one that is ENABLE ALWAYS fires for whatever follows.
         var eventTriggers = missing.FindAll(IsOfEventTrigger);
+        var forOwners = ForOwners(archive, missing);
+        var constraints = await OwnerConstraints.ReadAsync(
+            databases.Source, forOwners.Where(OwnerConstraints.IsValidated), cancellationToken).ConfigureAwait(false);
+        var attachments = missing.FindAll(e => archive.IsGuarded && RestoreGuard.IsAttachment(e));
+        if (attachments.Count == 0)
+        {
+            // No foreign key has to wait for a partitioned index, so pg_restore's workers can add those among a superuser's tables.
+            var harmless = constraints.Where(c => c.IsOfSuperuser && !c.ReferencesOrdinaryTable).Select(c => c.Oid).ToHashSet();
+            forOwners.RemoveAll(e => harmless.Contains(e.Oid));
+        }
+
+        List<SchemaEntry> later = [.. attachments, .. forOwners, .. eventTriggers];
+
+        // Until it has its owner, a SECURITY DEFINER function is the superuser's. No other session may see it then.
+        var hasFunctions = archive.IsGuarded && missing.Exists(e => e.Is("FUNCTION") || e.Is("PROCEDURE"));
+        var mode = hasFunctions ? ["--single-transaction"] : InParallel;
         try
         {
-            await archive.RestoreAsync([.. missing.Except(eventTriggers)], InParallel, asReplica: true, cancellationToken)
+            await archive.RestoreAsync([.. missing.Except(later)], mode, asReplica: true, cancellationToken)
                 .ConfigureAwait(false);
         }
-        catch (PgClusterException) when (options.Jobs > 1)
+        catch (PgClusterException) when (options.Jobs > 1 && !hasFunctions)
         {
             // Workers can deadlock with each other: an index being attached to a partitioned one, and a foreign key. One alone cannot, and
             // meets any other error again.
             var (rest, _) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
-            await archive.RestoreAsync([.. rest.Except(eventTriggers)], ["--exit-on-error"], asReplica: true, cancellationToken)
+            await archive.RestoreAsync([.. rest.Except(later)], Serially, asReplica: true, cancellationToken)
                 .ConfigureAwait(false);
         }
+
+        await archive.RestoreGuardedAsync(attachments, "", cancellationToken).ConfigureAwait(false);
+        await RestoreConstraintsAsync(archive, forOwners, constraints, cancellationToken).ConfigureAwait(false);
 
         var said = Invariant(
             $"{missing.Count} indexes, constraints and triggers created in {time.GetElapsedTime(began).TotalSeconds:0.0} s")
@@ -190,6 +219,7 @@ internal sealed class SchemaTransfer(
             return "no objects had been created on the target";
         }
 
+        await RestoreGuard.AllowDdlAsync(databases.Target, cancellationToken).ConfigureAwait(false);
         var now = await NamesAsync(databases.Target, Inventory, cancellationToken).ConfigureAwait(false);
         string[] unknown = before.Objects.Contains(WithPartitioned)
             ? []
@@ -235,6 +265,26 @@ internal sealed class SchemaTransfer(
             _ => type.Replace('-', ' ').ToUpperInvariant(),
         };
         return $"DROP {keyword} IF EXISTS{name[type.Length..]} CASCADE";
+    }
+
+    /// <summary>The constraints that <see cref="OwnerConstraints"/> may have to add, and the comments that must follow them.</summary>
+    private List<SchemaEntry> ForOwners(SchemaArchive archive, List<SchemaEntry> entries) =>
+        entries.FindAll(e => archive.IsGuarded && !options.NoOwner && (OwnerConstraints.IsValidated(e) || IsCommentOnConstraint(e)));
+
+    private static bool IsCommentOnConstraint(SchemaEntry entry) =>
+        entry.Is("COMMENT") && entry.Text.Contains(" CONSTRAINT ", StringComparison.Ordinal);
+
+    /// <summary>The superusers' constraints come while ordinary roles cannot change the schema, and then those roles add theirs.</summary>
+    private async Task RestoreConstraintsAsync(
+        SchemaArchive archive, List<SchemaEntry> entries, List<OwnerConstraint> constraints, CancellationToken cancellationToken)
+    {
+        var validated = entries.FindAll(OwnerConstraints.IsValidated);
+        var ofSuperusers = validated.FindAll(e => constraints.Exists(c => c.Oid == e.Oid && c.IsOfSuperuser));
+        await archive.RestoreGuardedAsync(ofSuperusers, "", cancellationToken).ConfigureAwait(false);
+        await RestoreGuard.AllowDdlAsync(databases.Target, cancellationToken).ConfigureAwait(false);
+        await OwnerConstraints.AddAsync(databases.Target, constraints.Where(c => !c.IsOfSuperuser), options.Jobs, cancellationToken)
+            .ConfigureAwait(false);
+        await archive.RestoreAsync([.. entries.Except(validated)], Serially, asReplica: true, cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<SchemaArchive> ArchiveAsync(CancellationToken cancellationToken) =>

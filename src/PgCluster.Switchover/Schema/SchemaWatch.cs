@@ -10,7 +10,7 @@ internal sealed class SchemaWatch(
 {
     // The last sync leaves the planner with nested loops alone.
     private const string Pins =
-        "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL enable_seqscan = on; SET LOCAL enable_hashjoin = on; "
+        $"{SessionDefaults.UseSystemPath}; SET LOCAL jit = off; SET LOCAL enable_seqscan = on; SET LOCAL enable_hashjoin = on; "
             + "SET LOCAL enable_mergejoin = on";
 
     // A table that is not committed yet shows only by its maker's locks: on a relation that nobody else sees, and on its schema.

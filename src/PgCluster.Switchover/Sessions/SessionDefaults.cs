@@ -11,15 +11,37 @@ namespace PgCluster.Switchover;
 /// <param name="connectionString">Leads where the sessions lead.</param>
 internal sealed class SessionDefaults(string connectionString)
 {
+    /// <summary>The search_path of our sessions. Unless it is named last, the temporary schema is searched first.</summary>
+    internal const string SystemPath = "pg_catalog, pg_temp";
+
+    /// <summary>Returns to <see cref="SystemPath"/> until the transaction ends.</summary>
+    internal const string UseSystemPath = $"SET LOCAL search_path = {SystemPath}";
+
+    /// <summary>Adds the application's schemas until the transaction ends, for its checks and index expressions.</summary>
+    internal const string UseApplicationPath = """
+        SELECT set_config('search_path', concat_ws(', ', 'pg_catalog', nullif(reset_val, ''), 'pg_temp'), true)
+        FROM pg_settings WHERE name = 'search_path'
+        """;
+
+    /// <summary>Holds unless the session is a superuser's, and an ordinary role owns the database and so chooses its path.</summary>
+    internal const string IsPathTrusted = """
+        (current_setting('is_superuser') = 'off'
+          OR (SELECT rolsuper FROM pg_database JOIN pg_roles r ON r.oid = datdba WHERE datname = current_database()))
+        """;
+
+    /// <summary><see cref="UseApplicationPath"/> for code that runs with the session's own privileges.</summary>
+    internal const string UseTrustedPath = $"{UseApplicationPath} AND {IsPathTrusted}";
+
     private const string Pid = "SELECT pg_catalog.pg_backend_pid()";
 
     // A busy pooler may hide once that it shares backends.
     private const int Rounds = 5;
 
-    // The application's schemas stay on the path, behind the system's: its checks run in our sessions. A flip has to be on disk.
+    // Code could undo a superuser's SET ROLE, so the session must know what it is. A flip has to be on disk.
     // The DDL of a replica session fires no ordinary event trigger.
-    private const string Adjusted = """
-        SELECT pg_catalog.set_config('search_path', pg_catalog.rtrim(pg_catalog.concat('pg_catalog, ', pg_catalog.current_setting('search_path')), ', '), false);
+    private const string Adjusted = $"""
+        SET search_path = {SystemPath};
+        SELECT set_config('role', 'none', false) FROM pg_roles WHERE rolname = session_user AND rolsuper;
         SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off';
         DO 'BEGIN SET session_replication_role = replica; EXCEPTION WHEN insufficient_privilege THEN NULL; END'
         """;
@@ -31,7 +53,8 @@ internal sealed class SessionDefaults(string connectionString)
         ("idle_session_timeout", "0", 14), ("default_transaction_isolation", "read committed", 0),
         ("default_transaction_deferrable", "off", 0),
         ("DateStyle", "ISO", 0), ("IntervalStyle", "postgres", 0), ("extra_float_digits", "3", 0), ("standard_conforming_strings", "on", 0),
-        ("array_nulls", "on", 0), ("quote_all_identifiers", "off", 0), ("exit_on_error", "off", 0),
+        ("array_nulls", "on", 0), ("quote_all_identifiers", "off", 0), ("exit_on_error", "off", 0), ("transform_null_equals", "off", 0),
+        ("jit", "off", 0), ("constraint_exclusion", "off", 0),
     ];
 
     private volatile bool _keepsSessions;
@@ -51,9 +74,30 @@ internal sealed class SessionDefaults(string connectionString)
         await using var guard = connection.ConfigureAwait(false);
         var replica = asReplica
             && await Sql.ScalarAsync(connection, "SHOW session_replication_role", cancellationToken).ConfigureAwait(false) == "replica";
+        var role = Sql.IsSuperuser(connection) ? " -c role=none" : "";
         return await IsRelayedAsync(connection, cancellationToken).ConfigureAwait(false)
             ? uri.Options
-            : Options(uri, connection.PostgreSqlVersion.Major) + (replica ? " -c session_replication_role=replica" : "");
+            : Options(uri, connection.PostgreSqlVersion.Major) + role + (replica ? " -c session_replication_role=replica" : "");
+    }
+
+    /// <summary>Refuses a superuser's session that has kept the search_path or role that an ordinary role can choose.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>: a pooler shares its backends.</exception>
+    internal static async Task RequireAppliedAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        const string IsExposed = $"""
+            SELECT me.rolsuper AND NOT dba.rolsuper AND (pg_catalog.current_setting('search_path') OPERATOR(pg_catalog.<>) '{SystemPath}'
+              OR current_user OPERATOR(pg_catalog.<>) session_user)
+            FROM pg_catalog.pg_database d, pg_catalog.pg_roles me, pg_catalog.pg_roles dba
+            WHERE d.datname OPERATOR(pg_catalog.=) pg_catalog.current_database() AND me.rolname OPERATOR(pg_catalog.=) session_user
+              AND dba.oid OPERATOR(pg_catalog.=) d.datdba
+            """;
+        if (await Sql.ScalarAsync<bool>(connection, IsExposed, cancellationToken).ConfigureAwait(false))
+        {
+            throw new PgClusterException(
+                Reason.AccessDenied,
+                $"the superuser's connection to {SwitchoverSession.Where(connection)} goes through a pooler in transaction or statement "
+                + "mode, where it would use the settings of the database's owner -- connect directly to PostgreSQL");
+        }
     }
 
     /// <summary>A pooler answers a login with a process id of its own.</summary>

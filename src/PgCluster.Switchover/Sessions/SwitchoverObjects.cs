@@ -12,9 +12,9 @@ internal static class SwitchoverObjects
     public const string Schema = SwitchoverSql.Schema;
 
     // Two that make the same schema at once would fail on each other: the lock lets them take turns.
+    private const string CreateSchema = "select pg_catalog.pg_advisory_xact_lock(4371); create schema if not exists pgcluster_switchover";
+
     private const string Install = """
-        select pg_advisory_xact_lock(4371);
-        create schema if not exists pgcluster_switchover;
         create table if not exists pgcluster_switchover.state (
             ok boolean primary key default true check (ok),
             current_state text not null default 'idle' check (current_state in ('idle', 'in_progress', 'use_next_db')),
@@ -59,15 +59,26 @@ internal static class SwitchoverObjects
     /// <summary>Makes what is missing; what is there stays as it is.</summary>
     /// <param name="connection">An open connection outside a transaction.</param>
     /// <param name="cancellationToken">Ends it; nothing is left half made.</param>
-    public static Task<int> InstallAsync(NpgsqlConnection connection, CancellationToken cancellationToken) => Sql.ExecuteAsync(
-        connection,
-        [
-            .. Install.Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries),
+    /// <exception cref="PgClusterException">As <see cref="OwnSchema.ExistsAsync"/>.</exception>
+    public static async Task InstallAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        var transaction = await connection.BeginTransactionAsync(System.Data.IsolationLevel.ReadCommitted, cancellationToken)
+            .ConfigureAwait(false);
+        await using var guard = transaction.ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, CreateSchema, cancellationToken).ConfigureAwait(false);
+        await OwnSchema.ExistsAsync(connection, cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(
+            connection,
+            [
+                .. Install.Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries),
 
-            // The id comes from here: gen_random_uuid() is there from version 13 on only.
-            $"insert into pgcluster_switchover.state (db_id) values ('{Guid.NewGuid()}') on conflict do nothing",
-        ],
-        cancellationToken);
+                // The id comes from here: gen_random_uuid() is there from version 13 on only.
+                $"insert into pgcluster_switchover.state (db_id) values ('{Guid.NewGuid()}') on conflict do nothing",
+                OwnSchema.RevokeDefaults(connection),
+            ],
+            cancellationToken).ConfigureAwait(false);
+        await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+    }
 
     /// <summary>Lets those who could dump the database read this schema too, so that their pg_dump still works.</summary>
     public static Task<bool> ShareAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
@@ -81,11 +92,11 @@ internal static class SwitchoverObjects
     public static async Task<SwitchoverStateRow?> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         // Asked first, and apart: a missing table would break the caller's transaction and stand in the server's log as an error.
-        var there =
-            await Sql.ScalarAsync<bool>(connection, "select to_regclass('pgcluster_switchover.state') is not null", cancellationToken)
-                .ConfigureAwait(false);
+        const string HasState = "select pg_catalog.to_regclass('pgcluster_switchover.state') is not null";
+        var there = await OwnSchema.ExistsAsync(connection, cancellationToken).ConfigureAwait(false)
+            && await Sql.ScalarAsync<bool>(connection, HasState, cancellationToken).ConfigureAwait(false);
         return !there ? null : (await Sql.QueryAsync(
-            connection, "select current_state, db_id, run_id, definition::text from pgcluster_switchover.state",
+            connection, "select current_state, db_id, run_id, definition::pg_catalog.text from pgcluster_switchover.state",
             row => new SwitchoverStateRow(
                 SwitchoverSql.ToPointer(row.GetString(0)), row.GetGuid(1), row.IsDBNull(2) ? null : row.GetGuid(2),
                 row.IsDBNull(3) ? null : row.GetString(3)),

@@ -9,7 +9,7 @@ internal static class SwitchoverSession
     internal const string ApplyingSetting = "pgcluster_switchover.applying";
 
     // Values that name objects (regclass) are written with their schema, whatever path the other side has.
-    private const string FullNames = "SET LOCAL search_path = pg_catalog";
+    private const string FullNames = SessionDefaults.UseSystemPath;
 
     // Keys are kept as text: what is written under one setting must be read under the same.
     private static readonly string[] _exactText =
@@ -47,6 +47,13 @@ internal static class SwitchoverSession
                 .. _exactText,
                 .. _byIndex.Take(readOnly ? 0 : _byIndex.Length),
             ],
+            cancellationToken);
+
+    /// <summary>Begins a transaction for <see cref="OwnerReader"/>, which creates temporary objects, at an exported snapshot.</summary>
+    internal static Task BeginCopyAsync(NpgsqlConnection connection, string snapshot, CancellationToken cancellationToken) =>
+        Sql.ExecuteAsync(
+            connection,
+            ["BEGIN ISOLATION LEVEL REPEATABLE READ READ WRITE", $"SET TRANSACTION SNAPSHOT '{snapshot}'", FullNames, .. _exactText],
             cancellationToken);
 
     /// <summary>Pins, in a transaction that was begun elsewhere, what values look like as text.</summary>

@@ -102,7 +102,7 @@ public sealed class CopyVerifierTests(SwitchoverServers servers)
         await using var source = await SnapshotGroup.OpenAsync(databases.Source, 2, Token);
         await using var target = await SnapshotGroup.OpenAsync(databases.Target, 2, Token);
         await using var writer = await databases.Source.OpenConnectionAsync(Token);
-        await ExecuteAsync(writer, "BEGIN; TRUNCATE large; INSERT INTO large SELECT generate_series(1, 5000)");
+        await ExecuteAsync(writer, "BEGIN; TRUNCATE public.large; INSERT INTO public.large SELECT generate_series(1, 5000)");
 
         var compare = CopyVerifier.CompareAsync(
             source.Connections, target.Connections, tables, SwitchoverVerify.Full, TimeProvider.System, Token);
@@ -112,7 +112,7 @@ public sealed class CopyVerifierTests(SwitchoverServers servers)
             SELECT count(*) FILTER (WHERE wait_event_type = 'Lock') = 1 AND count(*) FILTER (WHERE state = 'idle in transaction') = 2
             FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()
             """));
-        await ExecuteAsync(writer, "SET LOCAL lock_timeout = '5s'; TRUNCATE little; COMMIT");
+        await ExecuteAsync(writer, "SET LOCAL lock_timeout = '5s'; TRUNCATE public.little; COMMIT");
 
         Assert.Equal(2, (await compare).Tables);
     }

@@ -1,0 +1,58 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>
+/// Keeps the schema of a superuser's move out of the control of ordinary roles. The owner of a database can create that schema first, but
+/// can neither change nor rename one that a superuser owns.
+/// </summary>
+internal static class OwnSchema
+{
+    // Default privileges apply to our tables too. Applications write only to the table log, and apply workers to marker.
+    private const string Revocations = $"""
+        SELECT DISTINCT format('REVOKE %s ON %s FROM %s CASCADE', privilege_type, object, coalesce(quote_ident(rolname), 'PUBLIC'))
+        FROM pg_namespace n, LATERAL (
+            SELECT 'SCHEMA ' || nspname, nspacl, ARRAY['CREATE']
+            UNION ALL SELECT oid::regclass::text, relacl,
+              CASE WHEN relname IN ('log', 'marker') THEN ARRAY['TRIGGER']
+                ELSE ARRAY['TRIGGER', 'INSERT', 'UPDATE', 'DELETE', 'TRUNCATE'] END
+            FROM pg_class WHERE relnamespace = n.oid AND relkind = 'r') AS o (object, acl, unwanted),
+          aclexplode(acl) LEFT JOIN pg_roles r ON r.oid = grantee
+        WHERE nspname = '{CatalogReader.OwnSchema}' AND privilege_type = ANY (unwanted) AND rolsuper IS NOT TRUE
+        """;
+
+    // One snapshot shows whether the schema exists and who controls it.
+    private const string Look = $"""
+        SELECT (SELECT pg_catalog.min(r.rolname::pg_catalog.text) FROM pg_catalog.pg_roles r
+          WHERE NOT r.rolsuper AND r.oid OPERATOR(pg_catalog.=) ANY (
+            SELECT n.nspowner
+            UNION ALL SELECT relowner FROM pg_catalog.pg_class WHERE relnamespace OPERATOR(pg_catalog.=) n.oid
+            UNION ALL SELECT proowner FROM pg_catalog.pg_proc WHERE pronamespace OPERATOR(pg_catalog.=) n.oid))
+        FROM pg_catalog.pg_namespace n WHERE n.nspname OPERATOR(pg_catalog.=) '{CatalogReader.OwnSchema}'
+        """;
+
+    /// <summary>Whether the schema exists. After true, a superuser's session may use what is in it.</summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.AccessDenied"/>: the session is a superuser's, and an ordinary role owns the schema or something in it.
+    /// </exception>
+    internal static async Task<bool> ExistsAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        var found = await Sql.QueryAsync(connection, Look, row => row.IsDBNull(0) ? null : row.GetString(0), cancellationToken)
+            .ConfigureAwait(false);
+        if (found is [{ } role] && Sql.IsSuperuser(connection))
+        {
+            throw new PgClusterException(
+                Reason.AccessDenied,
+                $"role {role} controls the schema {CatalogReader.OwnSchema} in {SwitchoverSession.Where(connection)}, "
+                + $"and could run code as the superuser {connection.UserName} through it"
+                + $" -- connect as {role} to continue or complete its move; if there is none, drop that schema");
+        }
+
+        return found.Count > 0;
+    }
+
+    /// <summary>A statement for the transaction that creates tables in the schema.</summary>
+    internal static string RevokeDefaults(NpgsqlConnection connection) => Sql.IsSuperuser(connection)
+        ? $"DO {TableName.Literal($"DECLARE sql text; BEGIN FOR sql IN {Revocations} LOOP EXECUTE sql; END LOOP; END")}"
+        : "SELECT";
+}

@@ -1,0 +1,123 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>
+/// For statements that cannot go through a view: COPY FROM, TRUNCATE, and reading a sequence. It keeps a name from being given to another
+/// object until a superuser's transaction ends, and only then inspects the object.
+/// </summary>
+internal static class PinnedTables
+{
+    // No lock on a table keeps its schema from being renamed, but a lock on the schema's row in the catalog does.
+    private const string Pin = """
+        BEGIN
+          IF cardinality(@names) > (SELECT count(*) FROM (
+            SELECT FROM unnest(@names) AS name, parse_ident(name) AS part, pg_namespace n JOIN pg_class c ON c.relnamespace = n.oid
+            WHERE n.nspname = part[1]::name AND c.relname = part[2]::name AND c.relkind IN (@kinds) FOR KEY SHARE OF n, c) AS pinned) THEN
+            RAISE EXCEPTION USING ERRCODE = 'undefined_table', MESSAGE = 'a table or sequence was dropped or replaced: '
+              || array_to_string((@names)[1:8], ', ');
+          END IF;
+        END
+        """;
+
+    /// <summary>Holds if type id can have checks or functions of an ordinary role. Only a superuser can create a base type.</summary>
+    internal const string IsTypeWithCode = """
+        (SELECT t.oid >= 16384 AND coalesce(e.typtype, t.typtype) NOT IN ('b', 'e')
+          FROM pg_type t LEFT JOIN pg_type e ON e.oid = t.typelem WHERE t.oid = id)
+        """;
+
+    /// <summary>Holds if the stored expression tree is more than the system's immutable functions.</summary>
+    internal const string IsCode = $"""
+        EXISTS (
+          SELECT FROM regexp_matches(tree, ':(funcid|opfuncid|opno|[a-z_]*type|[a-z_]*typeid) ([0-9]+)', 'g') AS m, CAST(m[2] AS oid) AS id
+          WHERE CASE WHEN m[1] = 'opno' THEN id >= 16384
+            WHEN m[1] LIKE '%funcid' THEN NOT EXISTS (
+              SELECT FROM pg_proc WHERE oid = id AND id < 16384 AND (provolatile = 'i' OR proname = 'current_setting'))
+            ELSE {IsTypeWithCode} END)
+        """;
+
+    // Holds for a trigger that fires in our sessions, unless it is one of ours with a harmless condition.
+    private const string IsActiveTrigger = $"""
+        tgenabled IN ('A', 'R') AND EXISTS (
+          SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace, concat(tgqual) AS tree
+          WHERE p.oid = tgfoid AND (nspname <> '{CatalogReader.OwnSchema}' OR {IsCode}))
+        """;
+
+    // The expressions of statistics objects exist since PostgreSQL 14.
+    private const string HasCode = $"""
+        SELECT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = rel AND {IsActiveTrigger})
+          OR EXISTS (SELECT FROM pg_attribute, CAST(atttypid AS oid) AS id WHERE attrelid = rel AND attnum > 0 AND {IsTypeWithCode})
+          OR EXISTS (SELECT FROM (
+              SELECT concat(conbin) FROM pg_constraint WHERE conrelid = rel
+              UNION ALL SELECT concat(indexprs, indpred) FROM pg_index WHERE indrelid = rel
+              UNION ALL SELECT to_jsonb(s) ->> 'stxexprs' FROM pg_statistic_ext s WHERE stxrelid = rel
+              UNION ALL SELECT concat(partexprs) FROM pg_partitioned_table WHERE partrelid IN (SELECT pg_partition_ancestors(rel))
+              UNION ALL SELECT concat(adbin) FROM pg_attrdef JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum)
+                WHERE adrelid = rel AND attname::text <> ALL (@columns)) AS expressions (tree)
+            WHERE {IsCode})
+        FROM CAST(@table::regclass AS oid) AS rel
+        """;
+
+    private const string HasTruncateTriggers = $"""
+        SELECT EXISTS (SELECT FROM pg_trigger WHERE tgtype & 32 <> 0 AND {IsActiveTrigger}
+          AND tgrelid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid() AND mode = 'AccessExclusiveLock'))
+        """;
+
+    /// <summary>Pins a table, and returns the role that must insert into it; null if the session may do so itself.</summary>
+    internal static async Task<string?> ForInsertAsync(NpgsqlConnection connection, TableName table, CancellationToken cancellationToken)
+    {
+        if (!Sql.IsSuperuser(connection))
+        {
+            return null;
+        }
+
+        await Sql.ExecuteAsync(
+            connection, $"LOCK TABLE ONLY {table.Sql} IN ROW EXCLUSIVE MODE; {Statement([table.Sql], "'r', 'p'")}", cancellationToken)
+            .ConfigureAwait(false);
+        return await CodeOwner.FindAsync(connection, table.Sql, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>The same, but also null if the table has no code. It then cannot get any until the transaction ends.</summary>
+    internal static async Task<string?> ForBulkInsertAsync(
+        NpgsqlConnection connection, SwitchoverTable table, CancellationToken cancellationToken)
+    {
+        if (await ForInsertAsync(connection, table.Name, cancellationToken).ConfigureAwait(false) is not { } role)
+        {
+            return null;
+        }
+
+        // This is the weakest lock that excludes CREATE INDEX CONCURRENTLY. Rows of a partitioned table would reach other tables.
+        var pin = $"LOCK TABLE ONLY {table.Name.Sql} IN SHARE UPDATE EXCLUSIVE MODE; {Statement([table.Name.Sql], "'r'")}";
+        await Sql.ExecuteAsync(connection, pin, cancellationToken).ConfigureAwait(false);
+        var hasCode = await Sql.ScalarAsync<bool>(
+            connection, HasCode, cancellationToken,
+            ("table", table.Name.Sql), ("columns", table.CopiedColumns.Select(c => c.Name).ToArray())).ConfigureAwait(false);
+        return hasCode ? role : null;
+    }
+
+    /// <summary>Pins tables, and returns false if their TRUNCATE would fire a trigger with a superuser's privileges.</summary>
+    /// <param name="list">The same tables, as the TRUNCATE lists them.</param>
+    internal static async Task<bool> MayTruncateAsync(
+        NpgsqlConnection connection, IEnumerable<TableName> tables, string list, CancellationToken cancellationToken)
+    {
+        if (!Sql.IsSuperuser(connection))
+        {
+            return true;
+        }
+
+        // The second LOCK is for a name that changed its meaning between the first and the pin.
+        var take = $"LOCK TABLE {list} IN ACCESS EXCLUSIVE MODE";
+        var sql = $"{take}; {Statement(tables.Select(t => t.Sql), "'r', 'p'")}; {take}; {HasTruncateTriggers}";
+        return !await Sql.ScalarAsync<bool>(connection, sql, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>A statement, with its semicolon, that pins sequences for the statements after it. It fails if one is no sequence.</summary>
+    internal static string ForSequences(NpgsqlConnection connection, IEnumerable<string> sequences) =>
+        Sql.IsSuperuser(connection) ? Statement(sequences, "'S'") + ";" : "";
+
+    private static string Statement(IEnumerable<string> names, string kinds)
+    {
+        var code = Pin.Replace("@kinds", kinds, StringComparison.Ordinal).Replace("@names", Sql.TextArray(names), StringComparison.Ordinal);
+        return $"DO {TableName.Literal(code)}";
+    }
+}
