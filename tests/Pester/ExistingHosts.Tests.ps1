@@ -67,6 +67,7 @@ Describe 'Hosts that were set up by the guide of <Release>' -Tag Cluster, Soak -
     }
 
     It 'keep their settings through pgcluster host setup' {
+        $seen.OpenConfig | Should -Match 'chown root: /etc/pgcluster'
         Assert-Undisturbed $seen.SetUp
         $seen.SettingsKept | Should -BeTrue
     }

@@ -63,19 +63,28 @@ internal static class DurableFile
             return "";
         }
 
-        using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+        using var stream = OpenAs(path, owner);
         if (owner is not null && !OperatingSystem.IsWindows() && OsAccount.OwnerOf(stream) != owner.UserId
             && (File.GetUnixFileMode(stream.SafeFileHandle) & UnixFileMode.OtherRead) == 0)
         {
-            throw new PgClusterException(
-                Reason.AccessDenied,
-                $"'{path}' (or its link target) does not belong to user {owner.UserId} and is not world-readable; chown it to that user")
-            {
-                Target = path
-            };
+            throw NotReadableBy(owner, path);
         }
 
         using var reader = new StreamReader(stream);
+        return reader.ReadToEnd();
+    }
+
+    /// <summary>A file's text, whoever owns it; empty where there is none.</summary>
+    /// <param name="user">Root reads as this user if the user can make the path refer to another file.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>.</exception>
+    internal static string ReadDistrusting(string path, OsAccount? user)
+    {
+        if (!File.Exists(path))
+        {
+            return "";
+        }
+
+        using var reader = new StreamReader(OpenAs(path, user));
         return reader.ReadToEnd();
     }
 
@@ -102,6 +111,27 @@ internal static class DurableFile
         SyncParent(path);
         return true;
     }
+
+    // Even opening a file can have an effect: a link to /dev/watchdog would reset the host.
+    private static FileStream OpenAs(string path, OsAccount? user)
+    {
+        using var identity = FileSystemIdentity.IfControlledBy(user, path);
+        try
+        {
+            return new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+        }
+        catch (UnauthorizedAccessException) when (user is not null)
+        {
+            throw NotReadableBy(user, path);
+        }
+    }
+
+    private static PgClusterException NotReadableBy(OsAccount user, string path) => new(
+        Reason.AccessDenied,
+        $"'{path}' (or its link target) does not belong to user {user.UserId} and is not world-readable; chown it to that user")
+    {
+        Target = path
+    };
 
     private static void WriteBeside(string path, byte[] content, UnixFileMode mode, OsAccount? owner, bool flush, Action<string> place)
     {

@@ -16,9 +16,10 @@ internal readonly ref partial struct FileSystemIdentity
 
     private FileSystemIdentity(OsAccount user)
     {
+        var groups = user.ReadGroups();
         _groups = new uint[GetGroups(0, [])];
         _ = GetGroups(_groups.Length, _groups);
-        SetGroups([]);
+        SetGroups(groups);
         _group = SetGroup(user.GroupId);
         _ = SetUser(user.UserId);
         if (SetUser(Ask) != user.UserId)
@@ -33,10 +34,14 @@ internal readonly ref partial struct FileSystemIdentity
         user is not null && OsAccount.IsRoot && SetUser(Ask) == 0 ? new FileSystemIdentity(user) : default;
 
     /// <summary>
-    /// Switches to a user, unless root owns every directory above the path. The user can then neither have placed a link nor write there.
+    /// Switches to a user, unless every directory above the path is root's. The user can then neither have placed a link nor write there.
     /// </summary>
     internal static FileSystemIdentity At(string path, OsAccount? user) =>
-        Of(user is not null && OsAccount.IsRoot && !IsAllRoots(Path.GetDirectoryName(Path.GetFullPath(path))) ? user : null);
+        Of(user is not null && OsAccount.IsRoot && !PathControl.IsInRootsDirectories(path, user) ? user : null);
+
+    /// <summary>Switches to a user who can make the path refer to another file.</summary>
+    internal static FileSystemIdentity IfControlledBy(OsAccount? user, string path) =>
+        Of(user is not null && OsAccount.IsRoot && PathControl.CanRedirect(user, path) ? user : null);
 
     public void Dispose()
     {
@@ -47,10 +52,6 @@ internal readonly ref partial struct FileSystemIdentity
             SetGroups(_groups);
         }
     }
-
-    private static bool IsAllRoots(string? directory) =>
-        directory is null
-        || (IsAllRoots(Path.GetDirectoryName(directory)) && (!Directory.Exists(directory) || OsAccount.OwnerOf(directory) == 0));
 
     // The C library's setgroups would change every thread.
     private static void SetGroups(uint[] groups) => _ = RuntimeInformation.ProcessArchitecture switch

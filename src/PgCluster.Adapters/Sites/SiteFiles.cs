@@ -21,13 +21,15 @@ internal sealed class SiteFiles(string cluster, OsAccount? owner = null, string 
     /// <summary>The configuration with the newest etcd that this host knows.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
     public ClusterConfig Apply(ClusterConfig config) => !File.Exists(LocationFile) ? config
-        : StoreLocation.FromJson(DurableFile.ReadOrEmpty(LocationFile)) is { Endpoints.Count: > 0 } location ? location.ApplyTo(config)
+        : StoreLocation.FromJson(ReadLocation()) is { Endpoints.Count: > 0 } location ? location.ApplyTo(config)
         : throw new PgClusterException(
             Reason.InvalidConfiguration, $"{LocationFile} is damaged; delete it, and run Update-PgCluster") { Target = LocationFile };
 
     public void Write(StoreCopy copy) => Write(CopyFile, copy.ToJson());
 
     public void Write(StoreLocation location) => Write(LocationFile, location.ToJson());
+
+    private string ReadLocation() => DurableFile.ReadDistrusting(LocationFile, OsAccount.ToActAs(folder));
 
     private void Write(string file, string content)
     {

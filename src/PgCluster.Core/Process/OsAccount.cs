@@ -41,6 +41,14 @@ internal sealed record OsAccount(string Name, uint UserId, uint GroupId)
     /// <summary>User id this process acts with.</summary>
     public static uint CurrentUserId => Posix.EffectiveUserId();
 
+    /// <summary>The ids of the groups that list this user as a member in /etc/group.</summary>
+    public uint[] ReadGroups() => Name.Length == 0 ? [] :
+    [
+        .. File.ReadLines("/etc/group").Select(line => line.Split(':'))
+            .Where(fields => fields is [_, _, [>= '0' and <= '9', ..], var members] && members.Split(',').Contains(Name))
+            .Select(fields => uint.Parse(fields[2], CultureInfo.InvariantCulture)),
+    ];
+
     /// <summary>Makes this user the owner of a file or directory.</summary>
     public void Own(string path) => Posix.SetOwner(path, UserId, GroupId);
 

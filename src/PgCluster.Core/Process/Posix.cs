@@ -107,6 +107,15 @@ internal static partial class Posix
         return (MemoryMarshal.Read<uint>(buffer[20..]), MemoryMarshal.Read<uint>(buffer[24..]));
     }
 
+    /// <summary>User id of a directory entry's owner; of a link, the link's own. Null if the entry is missing.</summary>
+    internal static uint? FindEntryOwner(string path)
+    {
+        Span<byte> buffer = stackalloc byte[256];
+        return Statx(CurrentDirectory, path, NotTheTarget, StatxUserAndGroup, ref MemoryMarshal.GetReference(buffer)) == 0
+            ? MemoryMarshal.Read<uint>(buffer[20..])
+            : null;
+    }
+
     /// <summary>
     /// True for a regular file or a symbolic link; false for a socket, a pipe and the like, which nobody can copy, and for what is gone.
     /// </summary>

@@ -21,8 +21,6 @@ internal sealed class DebianStarter(DebianCluster cluster, Systemctl systemd)
         await systemd.ChangeAsync(["stop", cluster.Unit], cancellationToken);
         File.Delete(release.Path);
         await systemd.ChangeAsync(["mask", cluster.Unit], cancellationToken);
-        DurableFile.Write(
-            Path.Combine(cluster.ConfigDirectory, "start.conf"), "# PgCluster's agent starts this server.\nmanual\n",
-            HostFile.Readable, OsAccount.ToActAs(cluster.ConfigDirectory));
+        new HostFile(Path.Combine(cluster.ConfigDirectory, "start.conf"), "# PgCluster's agent starts this server.\nmanual\n").Write();
     }
 }

@@ -29,7 +29,7 @@ internal sealed class DropProtection(HostPlan plan, DebianCluster cluster)
         Mode = HostFile.Readable | UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute,
     };
 
-    private int? DataVersion => PostgresBinaries.ReadMajor(plan.Host.Node!.DataDirectory);
+    private int? DataVersion => DebianCluster.ReadDataVersion(plan.Host.Node!.DataDirectory);
 
     public void Plan()
     {

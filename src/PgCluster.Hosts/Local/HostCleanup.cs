@@ -131,14 +131,7 @@ internal sealed class HostCleanup(HostPlan plan)
             var found = new DirectoryInfo(Path.GetDirectoryName(pattern)!).GetFileSystemInfos(Path.GetFileName(pattern));
             foreach (var entry in found.Where(entry => entry.Name != "lost+found"))
             {
-                if (entry is DirectoryInfo { LinkTarget: null } directory)
-                {
-                    directory.Delete(recursive: true);
-                }
-                else
-                {
-                    entry.Delete();
-                }
+                DirectoryTree.Delete(entry);
             }
         }
     }

@@ -27,7 +27,12 @@ internal static class HostOrders
         {
             var document = new ConfigDocument(order.Config ?? DurableFile.ReadOrEmpty(HostTexts.ConfigFile), HostTexts.ConfigFile);
             var plan = new HostPlan(new(document.Config, order.Name), order, time);
-            await FindChangesAsync(plan, cancellationToken);
+            plan.Checks.AddRange(ConfigProtection.Check(plan.Host));
+            if (!plan.IsRefused)
+            {
+                await FindChangesAsync(plan, cancellationToken);
+            }
+
             CheckRevision(plan);
             results.Add(new(
                 plan.Checks, [.. plan.Changes.Select(c => c.Text)], HostExport.Read(plan),

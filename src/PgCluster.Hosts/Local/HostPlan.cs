@@ -50,7 +50,7 @@ internal sealed class HostPlan(HostRoles host, HostOrder order, TimeProvider tim
 
     /// <summary>The content that a file has after the order.</summary>
     public string Wanted(string path) => order.Files.FirstOrDefault(file => file.Path == path)?.Content
-        ?? (path == HostTexts.ConfigFile ? order.Config : null) ?? DurableFile.ReadOrEmpty(path);
+        ?? (path == HostTexts.ConfigFile ? order.Config : null) ?? HostFile.Read(path);
 
     public void Add(string name, string text, Func<CancellationToken, Task> run) => Changes.Add((name, text, run));
 

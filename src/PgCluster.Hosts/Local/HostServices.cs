@@ -88,7 +88,9 @@ internal sealed class HostServices(HostPlan plan)
         // The proxy replaces PgBouncer's configuration by a new file in the same folder.
         if (Host.Pooler is { } pooler)
         {
-            plan.Account.Own(Path.GetDirectoryName(pooler.ConfigFile)!);
+            var folder = Path.GetDirectoryName(pooler.ConfigFile)!;
+            using var identity = FileSystemIdentity.At(folder, plan.Account);
+            plan.Account.Own(folder);
         }
 
         // Both commands also reload systemd's configuration.

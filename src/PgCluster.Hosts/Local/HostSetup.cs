@@ -18,6 +18,7 @@ internal sealed class HostSetup(HostRoles host, bool followsLogins, string actor
         var plan = new HostPlan(host, order, Time);
         var foreign = host.RunsEtcd ? (await new EtcdService(plan).FindOwnerAsync(cancellationToken)).Check() : null;
         plan.Checks.Add(CheckSystem(needsEtcd: host.RunsEtcd && foreign is null));
+        plan.Checks.AddRange(ConfigProtection.Check(host));
         if (!plan.IsRefused)
         {
             if (foreign is not null)

@@ -1,3 +1,5 @@
+using PgCluster.Adapters.Postgres;
+
 namespace PgCluster.Hosts;
 
 /// <summary>Checks that this host can run with the configuration and the files of an order.</summary>
@@ -32,7 +34,7 @@ internal static class HostValidation
         var after = plan.Host.Config.Backup;
         if (before is { Repository.Length: > 0, ReadOnly: false } && (before.Repository, before.Stanza) == (after.Repository, after.Stanza)
             && (before.PassphraseFile.Length == 0 || File.Exists(before.PassphraseFile))
-            && FirstLine(DurableFile.ReadOrEmpty(before.PassphraseFile)) != FirstLine(plan.Wanted(after.PassphraseFile)))
+            && FirstLine(HostFile.Read(before.PassphraseFile)) != FirstLine(plan.Wanted(after.PassphraseFile)))
         {
             yield return new("BackupPassphrase", CheckStatus.Failed,
                 $"the passphrase differs from that on {plan.Host.Name}, and a repository cannot change its passphrase",
@@ -45,7 +47,7 @@ internal static class HostValidation
 
     private static async Task<IEnumerable<PreflightCheck>> ProgramsAsync(HostPlan plan, CancellationToken cancellationToken)
     {
-        var (program, major) = (new LocalServer(plan).Program("postgres"), PostgresBinaries.ReadMajor(plan.Host.Node!.DataDirectory));
+        var (program, major) = (new LocalServer(plan).Program("postgres"), DebianCluster.ReadDataVersion(plan.Host.Node!.DataDirectory));
         var version = File.Exists(program)
             ? await plan.RunAsync(new(program, ["--version"]) { Account = plan.Account }, cancellationToken)
             : "";
@@ -62,7 +64,7 @@ internal static class HostValidation
         HostPlan plan, ClusterConfig before, CancellationToken cancellationToken)
     {
         var server = new LocalServer(plan);
-        var changed = Logins(plan.Host.Config.Postgres, plan.Wanted).Except(Logins(before.Postgres, path => DurableFile.ReadOrEmpty(path)))
+        var changed = Logins(plan.Host.Config.Postgres, plan.Wanted).Except(Logins(before.Postgres, HostFile.Read))
             .ToDictionary();
         return changed.Count == 0 || !await server.IsRunningAsync(cancellationToken)
             || await server.AcceptsAsync(changed, cancellationToken)

@@ -15,14 +15,12 @@ internal sealed class LoadedFiles(string service, IEnumerable<string> paths)
 
     /// <param name="wanted">The content that a file is to have.</param>
     public bool AreCurrent(Func<string, string> wanted) =>
-        Digest(wanted) is var digest && digest == DurableFile.ReadOrEmpty(Record) && digest == Digest(OnDisk);
+        Digest(wanted) is var digest && digest == DurableFile.ReadOrEmpty(Record) && digest == Digest(HostFile.Read);
 
     /// <summary>Called before the files are written: they may return to the recorded content, after the service loaded an edit.</summary>
     public void Forget() => DurableFile.Delete(Record);
 
-    public void Remember() => new HostFile(Record, Digest(OnDisk)) { Mode = UnixFileMode.UserRead }.Write();
-
-    private static string OnDisk(string path) => DurableFile.ReadOrEmpty(path);
+    public void Remember() => new HostFile(Record, Digest(HostFile.Read)) { Mode = UnixFileMode.UserRead }.Write();
 
     private string Digest(Func<string, string> content) =>
         Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\0', paths.Select(content).Append(Version)))));

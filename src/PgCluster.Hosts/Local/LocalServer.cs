@@ -9,7 +9,7 @@ internal sealed class LocalServer(HostPlan plan)
 
     private NodeConfig Node => plan.Host.Node!;
 
-    private int? Major => PostgresBinaries.ReadMajor(Node.DataDirectory);
+    private int? Major => DebianCluster.ReadDataVersion(Node.DataDirectory);
 
     public static string Literal(string text) =>
         $"E'{text.Replace(@"\", @"\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";

@@ -28,7 +28,7 @@ internal sealed class PackageInstallation(HostPlan plan)
         var installed = AptOutput.Installed(
             await plan.RunAsync(new("dpkg-query", ["--show", "-f", AptOutput.StatusFormat]), cancellationToken));
         var server = plan.InstallsServer
-            ? new ServerPackages(installed, PostgresBinaries.ReadMajor(plan.Host.Node!.DataDirectory), plan.Order.PostgresVersion!.Value)
+            ? new ServerPackages(installed, DebianCluster.ReadDataVersion(plan.Host.Node!.DataDirectory), plan.Order.PostgresVersion!.Value)
             : null;
         string[] packages = [.. server?.Missing ?? [], .. plan.Host.Packages.Except(installed.Keys)];
         var option = "--no-upgrade";

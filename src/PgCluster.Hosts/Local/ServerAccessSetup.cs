@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Access;
 
 namespace PgCluster.Hosts;
@@ -10,7 +11,7 @@ internal sealed class ServerAccessSetup(HostPlan plan)
     public async Task PlanAsync(CancellationToken cancellationToken)
     {
         // A node without data gets the file with its base backup.
-        if (PostgresBinaries.ReadMajor(plan.Host.Node!.DataDirectory) is null)
+        if (DebianCluster.ReadDataVersion(plan.Host.Node!.DataDirectory) is null)
         {
             return;
         }

@@ -30,6 +30,7 @@ internal static class HostScripts
 
     /// <summary>Prints the lines of a <see cref="HostSurvey"/>.</summary>
     public static string Survey(IEnumerable<string> paths) => $$"""
+        {{DistrustScript.Functions}}
         . /etc/os-release
         echo "system=$PRETTY_NAME"
         echo "family=$ID ${ID_LIKE:-}"
@@ -39,7 +40,7 @@ internal static class HostScripts
         dpkg-query --show -f '${db:Status-Status} package=${Version}\n' pgcluster 2>/dev/null | sed -n 's/^installed //p'
         echo "package_hash=$(cat {{PackageRecord}} 2>/dev/null)"
         echo "revision=$(cat {{DirectoryRevisions.HostFile}} 2>/dev/null)"
-        echo "store=$(cat {{SiteFiles.Folder}}/*{{SiteFiles.LocationSuffix}} 2>/dev/null | tr -d '\n')"
+        printf 'store=%s\n' "$(as_owner_of {{SiteFiles.Folder}} cat {{SiteFiles.Folder}}/*{{SiteFiles.LocationSuffix}} | tr -d '\n')"
         awk '/^MemTotal:/ { printf "memory=%.0f\n", $2 * 1024 }' /proc/meminfo
         echo "memory=$(cat /sys/fs/cgroup/memory.max 2>/dev/null)"
         getent passwd | cut -d: -f1,3 | sed 's/^/user=/'
@@ -51,15 +52,16 @@ internal static class HostScripts
         ! grep -qs '^ETCD_' /etc/default/etcd || echo used=/etc/default/etcd
         ! grep -qsx {{EtcdSettings.PeerRestriction}} /etc/default/etcd || echo peers=restricted
         for file in tls/ca.pem tls/host.pem etcd/ca.pem etcd/host.pem ../etcd/host.pem ../etcd/member.pem; do
-            echo "$file=$(base64 --wrap=0 {{HostTexts.Folder}}/$file 2>/dev/null)"
+            echo "$file=$(as_owner_of {{HostTexts.Folder}}/${file%/*} base64 --wrap=0 {{HostTexts.Folder}}/$file)"
         done
-        ! command -v pg_lsclusters >/dev/null || pg_lsclusters --no-header | awk '{ print "instance=" $1 "/" $2 " " $3 }'
+        ! command -v pg_lsclusters >/dev/null ||
+            runuser -u postgres -- pg_lsclusters --no-header 2>/dev/null | awk '{ print "instance=" $1 "/" $2 " " $3 }'
 
         for socket in /var/run/postgresql/.s.PGSQL.*[0-9]; do
             # PgBouncer has a socket here too, but no lock file.
             [ -f "$socket.lock" ] || continue
             runuser -u postgres -- env PGCONNECT_TIMEOUT=10 PGOPTIONS={{Quote(OwnSession.Options)}} \
-                psql -XAtqw -h /var/run/postgresql -p "${socket##*.}" -d postgres 2>/dev/null <<'SQL' || true
+                psql -XAtqw -h /var/run/postgresql -p "${socket##*.}" -d postgres 2>/dev/null <<'SQL' | server_facts || true
         SELECT concat_ws('|', 'server=' || current_setting('port'), current_setting('server_version_num'), pg_is_in_recovery(),
             system_identifier, current_setting('data_directory'), current_setting('config_file')) FROM pg_control_system();
         SELECT 'database=' || datname FROM pg_database WHERE NOT datistemplate AND datname !~ '[[:cntrl:]]' ORDER BY 1;
@@ -96,7 +98,9 @@ internal static class HostScripts
     public static string SurveyRepository(string path, string stanza) => $$"""
         set -- {{Quote(path)}} {{Quote($"{path}/archive/{stanza}")}}
         owner=$(stat -Lc %u "$1" 2>/dev/null || echo 0)
-        as_owner() { setpriv --reuid "$owner" "$@" 2>/dev/null; }
+        # The user postgres could point a link at a directory of root.
+        [ "$owner" != 0 ] || owner=$(id -u postgres 2>/dev/null || echo 65534)
+        as_owner() { setpriv --reuid "$owner" --regid 65534 --clear-groups "$@" 2>/dev/null; }
         echo "repository_mount=$(df --output=target "$1" "$(dirname "$1")" 2>/dev/null | sed -n 2p)"
         echo "stanza_owner=$(as_owner stat -c %u "$2")"
         echo "stanza_info=$(as_owner base64 --wrap=0 "$2/archive.info")"

@@ -2,6 +2,8 @@ using System.Runtime.Versioning;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Adapters.Sites;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
@@ -74,6 +76,125 @@ public sealed class RootTests : IAsyncDisposable
     }
 
     [Fact]
+    public void The_setup_of_a_host_writes_no_public_file_through_a_link()
+    {
+        var link = Directory.CreateSymbolicLink(Path.Combine(_lab.Root, "tls"), _roots).FullName;
+
+        Assert.Throws<UnauthorizedAccessException>(new HostFile(Path.Combine(link, "secret"), "a certificate").Write);
+        AssertUntouched();
+    }
+
+    [Fact]
+    public void A_link_of_root_into_a_directory_of_the_user_is_not_trusted_either()
+    {
+        var roots = Directory.CreateDirectory(Path.Combine(_roots, "target")).FullName;
+        var users = Directory.CreateSymbolicLink(Path.Combine(_lab.Root, "data"), roots).FullName;
+        var link = Directory.CreateSymbolicLink(Path.Combine(_roots, "link"), users).FullName;
+
+        Assert.Throws<UnauthorizedAccessException>(() => PrivateDirectory.Create(Path.Combine(link, "new"), PostgresLab.Account));
+        Assert.Empty(Directory.GetFileSystemEntries(roots));
+    }
+
+    /// <summary>The file is world-readable, but in a directory that only root may enter.</summary>
+    [Fact]
+    public void The_setup_of_a_host_reads_nothing_through_a_link()
+    {
+        var link = File.CreateSymbolicLink(Path.Combine(_lab.Root, "pgpass"), _secret).FullName;
+        File.CreateSymbolicLink(new SiteFiles("it", folder: _lab.Root).LocationFile, _secret);
+        var plan = new HostPlan(new(new ClusterConfig { Name = "it" }, "pg01"), new(HostTask.Configure, "pg01", null), TimeProvider.System);
+
+        AssertDenied(() => plan.Wanted(link));
+        AssertDenied(() => DurableFile.ReadOrEmpty(link, PostgresLab.Account));
+        AssertDenied(() => new LoadedFiles("test", [link]).AreCurrent(_ => "") || new HostFile(link, "root's").IsCurrent);
+        AssertDenied(() => new SiteFiles("it", folder: _lab.Root).Apply(plan.Host.Config));
+        Assert.Equal("root's", plan.Wanted(_secret));
+
+        static void AssertDenied(Func<object> read) => Assert.Equal(Reason.AccessDenied, Assert.Throws<PgClusterException>(read).Reason);
+    }
+
+    [Fact]
+    public void The_version_of_a_data_directory_is_not_read_through_a_link()
+    {
+        File.CreateSymbolicLink(Path.Combine(_lab.Root, "PG_VERSION"), _secret);
+
+        Assert.Throws<UnauthorizedAccessException>(() => DebianCluster.ReadDataVersion(_lab.Root));
+    }
+
+    [Fact]
+    public void A_directory_of_the_user_is_emptied_with_the_privileges_of_that_user()
+    {
+        var users = Path.Combine(_lab.Root, "site");
+        PrivateDirectory.Create(users, PostgresLab.Account);
+        Directory.CreateSymbolicLink(Path.Combine(users, "link"), _roots);
+        var roots = Directory.CreateDirectory(Path.Combine(users, "exchanged")).FullName;
+        File.WriteAllText(Path.Combine(roots, "file"), "root's");
+
+        Assert.Throws<UnauthorizedAccessException>(() => DirectoryTree.Delete(new DirectoryInfo(users)));
+        Directory.Delete(roots, recursive: true);
+        DirectoryTree.Delete(new DirectoryInfo(users));
+
+        Assert.False(Directory.Exists(users));
+        AssertUntouched();
+    }
+
+    [Theory]
+    [InlineData("", "", true)]
+    [InlineData("chown postgres .", "", false)]
+    [InlineData("chown postgres cluster.toml", "", false)]
+    [InlineData("chgrp postgres . && chmod g+w .", "", false)]
+    [InlineData("chmod g+w . cluster.toml", "", true)]
+    [InlineData("chmod 1777 .", "", false)]
+    [InlineData("touch environment && chmod 666 environment", "", false)]
+    [InlineData("mkdir tls && chown postgres tls", "", true)]
+    [InlineData("mkdir tls && chown postgres tls && mv cluster.toml tls && ln -s tls/cluster.toml", "", false)]
+    [InlineData("", "pgbouncer.ini", false)]
+    [InlineData("", "../pgbouncer.ini", false)]
+    [InlineData("", "pooler/pgbouncer.ini", true)]
+    public async Task Root_accepts_no_configuration_that_the_user_can_change(string change, string poolerFile, bool isAccepted)
+    {
+        await ShellAsync($"cd {_roots} && chmod 755 . && touch cluster.toml && chmod 644 cluster.toml && {{ :; {change}\n}}");
+        var file = poolerFile.Length > 0 ? Path.GetFullPath(poolerFile, _roots) : "";
+        var pooler = new PoolerConfig { Name = "pg01", Host = "127.0.0.1", Keeper = new("127.0.0.1", 1), ConfigFile = file };
+        var host = new HostRoles(new ClusterConfig { Name = "it", Poolers = [pooler] }, "pg01");
+
+        Assert.Equal(isAccepted, !ConfigProtection.Check(host, _roots).Any());
+    }
+
+    /// <summary>The user postgres can print any line in place of the server. New hosts create the surveyed directories.</summary>
+    [Fact]
+    public async Task A_survey_takes_from_the_server_only_its_own_facts_and_directories()
+    {
+        var users = _lab.Root;
+        string[] accepted = [$"server=5432|150018|f|1|{users}|{users}/postgresql.conf", "database=app", $"tablespace={users}"];
+        string[] forged =
+        [
+            "package_hash=0", "tablespace=/etc/systemd/system/ssh.service.d", $"tablespace={_roots}",
+            $"tablespace={_roots}/../{Path.GetRelativePath(Path.GetDirectoryName(_roots)!, users)}",
+            $"server=5432|150018|f|1|{_roots}|{_roots}/postgresql.conf",
+        ];
+        var lines = string.Join('\n', [.. forged, .. accepted]);
+
+        var output = await ShellAsync($"{DistrustScript.Functions}\nserver_facts <<'END'\n{lines}\nEND");
+
+        Assert.Equal(accepted, output.Split('\n', StringSplitOptions.RemoveEmptyEntries));
+    }
+
+    [Fact]
+    public async Task A_survey_reads_nothing_through_a_link()
+    {
+        File.CreateSymbolicLink(Path.Combine(_lab.Root, "ca.pem"), _secret);
+        var archive = Directory.CreateDirectory(Path.Combine(_roots, "archive", "it")).FullName;
+        File.CreateSymbolicLink(Path.Combine(archive, "archive.info"), _secret);
+        var repository = Directory.CreateSymbolicLink(Path.Combine(_lab.Root, "repository"), _roots).FullName;
+
+        var read = await ShellAsync($"{DistrustScript.Functions}\nas_owner_of {_lab.Root} cat {_lab.Root}/ca.pem || true");
+        var survey = await ShellAsync(HostScripts.SurveyRepository(repository, "it"));
+
+        Assert.Empty(read);
+        Assert.Contains("stanza_info=\n", survey, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_pooler_configuration_does_not_replace_a_file_owned_by_root()
     {
         var template = Path.Combine(_lab.Root, "template");
@@ -98,6 +219,9 @@ public sealed class RootTests : IAsyncDisposable
 
         Assert.Contains("is owned by user", error.Message, StringComparison.Ordinal);
     }
+
+    private static Task<string> ShellAsync(string script) => ProgramRunner.RunCheckedAsync(
+        new("sh", ["-ec", script]), Reason.HostSetupFailed, TimeSpan.FromMinutes(1), TimeProvider.System, Token);
 
     // Also shows that this thread is root again.
     private void AssertUntouched() => Assert.Equal("root's", File.ReadAllText(Assert.Single(Directory.GetFileSystemEntries(_roots))));

@@ -29,5 +29,9 @@ $seen.Journal = ssh pg01 journalctl --quiet --identifier pgcluster --lines 1 --o
 
 $settings = 'md5sum /etc/default/etcd /etc/pgbouncer/pgbouncer.ini.template /etc/pgbouncer/userlist.txt; ls /etc/pgcluster'
 $before = ssh pg01 $settings
+
+# That guide gave the whole directory to postgres.
+$seen.OpenConfig = Get-Output { ssh pg01 pgcluster host setup }
+ssh pg01 'chown root: /etc/pgcluster /etc/pgcluster/cluster.toml && chmod u=rwX,go=rX /etc/pgcluster /etc/pgcluster/cluster.toml'
 $seen.SetUp = Measure-Client (Split-Uri $uri) { ssh pg01 pgcluster host setup }
 $seen.SettingsKept = "$before" -eq "$(ssh pg01 $settings)"

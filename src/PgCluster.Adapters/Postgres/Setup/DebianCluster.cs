@@ -11,6 +11,9 @@ internal sealed record DebianCluster(string ConfigDirectory)
     internal const string DivertedDropProgram = DropProgram + ".pgcluster-original";
     internal const string KeepFileName = "pgcluster.keep";
 
+    /// <summary>The owner of Debian's clusters and of /etc/postgresql; null if the host lacks that user.</summary>
+    internal static OsAccount? Account => OperatingSystem.IsLinux() ? OsAccount.Find("postgres") : null;
+
     internal string Version => Path.GetFileName(Path.GetDirectoryName(ConfigDirectory))!;
 
     internal string Name => Path.GetFileName(ConfigDirectory);
@@ -25,14 +28,14 @@ internal sealed record DebianCluster(string ConfigDirectory)
     internal bool IsProtected => File.Exists(KeepFile) && File.Exists(DivertedDropProgram);
 
     /// <summary>The value in start.conf: auto, manual or disabled. Debian's tools take a missing file for auto.</summary>
-    internal string StartMode => SecretFile.ReadLinesOrNone(Path.Combine(ConfigDirectory, "start.conf"))
+    internal string StartMode => ReadLines(Path.Combine(ConfigDirectory, "start.conf"))
         .Select(line => line.Split('#')[0].Trim()).FirstOrDefault(line => line.Length > 0, "auto");
 
     /// <summary>The cluster whose data_directory this is; null when there is none. The data directory need not exist.</summary>
     /// <param name="root">The root of the file system.</param>
     internal static DebianCluster? Find(string dataDirectory, string root = "/")
     {
-        var major = PostgresBinaries.ReadMajor(dataDirectory)?.ToString(CultureInfo.InvariantCulture);
+        var major = ReadDataVersion(dataDirectory)?.ToString(CultureInfo.InvariantCulture);
         return Children(Path.Combine(root, "etc/postgresql")).SelectMany(Children).Select(directory => new DebianCluster(directory))
             .Where(cluster => File.Exists(cluster.ConfigFile) && cluster.Owns(dataDirectory))
             .OrderBy(cluster => cluster.Version != major).FirstOrDefault();
@@ -41,12 +44,25 @@ internal sealed record DebianCluster(string ConfigDirectory)
     /// <summary>False for an unknown version.</summary>
     internal bool IsOtherThan(int? major) => major is { } known && Version != known.ToString(CultureInfo.InvariantCulture);
 
+    /// <summary>The major version of a data directory. Root reads it as the user postgres, who could place a link there.</summary>
+    internal static int? ReadDataVersion(string dataDirectory)
+    {
+        using var identity = FileSystemIdentity.IfControlledBy(Account, Path.Combine(dataDirectory, "PG_VERSION"));
+        return PostgresBinaries.ReadMajor(dataDirectory);
+    }
+
+    private static string[] ReadLines(string file)
+    {
+        using var identity = FileSystemIdentity.IfControlledBy(Account, file);
+        return SecretFile.ReadLinesOrNone(file);
+    }
+
     private static IEnumerable<string> Children(string directory) => !Directory.Exists(directory) ? []
         : Directory.GetDirectories(directory, "*", new EnumerationOptions()).Order(StringComparer.Ordinal);
 
     /// <summary>A file that sets no data_directory belongs to the directory that has the cluster's version and name.</summary>
     private bool Owns(string data) =>
-        SecretFile.ReadLinesOrNone(ConfigFile).Select(ConfLine.Parse).LastOrDefault(line => line?.Name == "data_directory")?.Value
+        ReadLines(ConfigFile).Select(ConfLine.Parse).LastOrDefault(line => line?.Name == "data_directory")?.Value
             is ['/', ..] own && !own.Contains('\0', StringComparison.Ordinal)
             ? Posix.IsSameFile(own, data) || RealPath.Of(own) == RealPath.Of(data)
             : new[] { data.TrimEnd('/'), RealPath.Of(data) }.Any(path => path.EndsWith($"/{Version}/{Name}", StringComparison.Ordinal));

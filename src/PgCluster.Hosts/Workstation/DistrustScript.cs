@@ -1,0 +1,34 @@
+namespace PgCluster.Hosts;
+
+/// <summary>The shell functions with which root surveys a host without trusting the user postgres.</summary>
+internal static class DistrustScript
+{
+    /// <summary>
+    /// <c>as_owner_of DIRECTORY COMMAND</c> reads files where that user can place links. <c>server_facts</c> filters a server's lines,
+    /// which that user controls. A new host creates the directories that they name and gives them to postgres, so each must belong to
+    /// postgres on this host.
+    /// </summary>
+    public const string Functions = """
+        as_owner_of() {
+            owner=$(stat -c %u "$1" 2>/dev/null) || return
+            shift
+            setpriv --reuid "$owner" --regid 65534 --clear-groups "$@" 2>/dev/null
+        }
+        belongs_to_postgres() {
+            case $1 in /proc/* | [!/]*) return 1 ;; esac
+            [ "$(realpath -sm "$1")" = "${1%/}" ] && [ "$(stat -Lc %U "$1" 2>/dev/null)" = postgres ]
+        }
+        server_facts() {
+            while IFS= read -r line; do
+                case $line in
+                    server=*/../*) continue ;;
+                    server=*) belongs_to_postgres "$(printf %s "$line" | cut -d'|' -f5)" || continue ;;
+                    tablespace=*) belongs_to_postgres "${line#*=}" || continue ;;
+                    database=* | role=* | md5=* | archive=* | buffers=* | delay=*) ;;
+                    *) continue ;;
+                esac
+                printf '%s\n' "$line"
+            done
+        }
+        """;
+}
