@@ -123,6 +123,7 @@ internal sealed partial class ClusterConnection
             ? EtcdRolesCheck.RunAsync(own.Client, view.Store, cancellationToken)
             : null;
         var logins = diagnostics.CheckPoolerLoginsAsync(view, cancellationToken);
+        var defects = diagnostics.CheckPoolerDefectsAsync(view, cancellationToken);
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
         var (servers, unread) = await settings;
         var hosts = PoolerAccess.Hosts(site.Config, view.Poolers.Select(p => p.Pooler), servers.Values.SelectMany(s => s.Access ?? []));
@@ -146,7 +147,7 @@ internal sealed partial class ClusterConnection
         return RootCauses.Arrange(
         [
             .. checks, .. await waits, .. roles is null ? [] : await roles, .. await logins, .. (await features).SelectMany(found => found),
-            .. await certificates,
+            .. await defects, .. await certificates,
         ]);
     }
 

@@ -2,6 +2,7 @@ using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Client;
 
@@ -122,6 +123,32 @@ internal sealed class ClusterDiagnostics
                 // An old controller refuses every unknown call of a reader.
                 return e.Reason is Reason.NotSupportedHere or Reason.AccessDenied ? [] : [LoginCheck.Unknown(pooler.Name, e.Message)];
             }
+        }
+    }
+
+    /// <summary>Another check reports a pooler that does not respond. A cluster on loopback is not checked.</summary>
+    internal async Task<IEnumerable<PreflightCheck>> CheckPoolerDefectsAsync(ClusterView view, CancellationToken cancellationToken)
+    {
+        if (_config.Nodes.All(node => HostPort.IsLoopback(node.Host)))
+        {
+            return [];
+        }
+
+        var responding = view.Poolers.Select(pooler => pooler.Pooler).Where(pooler => pooler.Settings is not null);
+        var results = await Task.WhenAll(responding.Select(pooler => AskForDefectsAsync(pooler, cancellationToken)));
+        return results.SelectMany(checks => checks);
+    }
+
+    private async Task<PreflightCheck[]> AskForDefectsAsync(PoolerInfo pooler, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await _peers.DiagnosticsAt(pooler.Keeper, "its controller", Budget)
+                .CheckPoolerDefectsAsync(pooler.Name, cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            return [PoolerDefects.Unknown(pooler.Name, e.Message)];
         }
     }
 

@@ -11,7 +11,8 @@ internal static class EtcdRolesCheck
     public const string Name = "StoreRoles";
 
     private const string UpgradeEtcd =
-        "upgrade etcd to 3.5.33, 3.6.14 or later; until then, give certificates only to holders that you would trust as operators";
+        "with a firewall, limit etcd's client port to the hosts that you trust as operators; "
+        + "or upgrade etcd to 3.7.5 or later, which Debian does not package yet";
 
     public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(
         EtcdClient client, StoreHealth health, CancellationToken cancellationToken)

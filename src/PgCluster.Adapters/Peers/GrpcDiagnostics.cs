@@ -36,6 +36,13 @@ internal sealed class GrpcDiagnostics(string who, Diagnostics.DiagnosticsClient 
             ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "controller", pooler);
     }
 
+    public async Task<PreflightCheck[]> CheckPoolerDefectsAsync(string pooler, CancellationToken cancellationToken)
+    {
+        var response = await AskAsync(call => client.CheckPoolerDefectsAsync(new() { Pooler = pooler }, call), cancellationToken);
+        return EngineJson.Read(response.ChecksJson, EngineJson.Default.PreflightCheckArray)
+            ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "controller", pooler);
+    }
+
     /// <summary>Why the receiver did not take the message; null when it did.</summary>
     public async Task<string?> TestNotificationAsync(string receiver, CancellationToken cancellationToken) =>
         (await AskAsync(call => client.TestNotificationAsync(new() { Name = receiver }, call), cancellationToken)).Error

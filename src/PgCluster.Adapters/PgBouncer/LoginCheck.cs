@@ -116,8 +116,7 @@ internal sealed partial class LoginCheck(
             [.. known.Where(role => users[role.Name].LastOrDefault() is [_, ..] secret && Differs(secret, role)).Select(r => r.Name)];
 
         // A rejection from all addresses either stops the pooler's own login too, or is meant for direct clients.
-        var own = HbaRule.ParseFile(
-            running.Setting("auth_type") == "hba" ? File.ReadAllText(running.Setting("auth_hba_file")) : "host all all all md5");
+        var own = ReadOwnRules(running);
         string[] admitted =
         [
             .. AccessComparison.Admissions(
@@ -168,6 +167,13 @@ internal sealed partial class LoginCheck(
         {
             return "";
         }
+    }
+
+    /// <summary>Only listed roles are compared, so a rule for the user list is one for all of them.</summary>
+    private static IReadOnlyList<HbaRule> ReadOwnRules(PoolerSetup running)
+    {
+        var text = running.Setting("auth_type") == "hba" ? File.ReadAllText(running.Setting("auth_hba_file")) : "host all all all md5";
+        return HbaRule.ParseFile(text.Replace(ProductionTemplate.ListedRoles, "all", StringComparison.Ordinal));
     }
 
     private static bool Differs(string secret, LoginRole role) =>

@@ -28,6 +28,7 @@ internal sealed class ControlledPooler : IAsyncDisposable
         _restart = new PgBouncerRestart(
             config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
         Logins = new(config, pooler, TemplateOf(config, pooler), _console, time);
+        Defects = new(pooler.Name, _console);
         _logger = logs.CreateLogger<ControlledPooler>();
         Keeper = new PauseLeases(pooler.Name, _console, time, logs.CreateLogger<PauseLeases>());
         var identity = new PoolerIdentity(
@@ -40,6 +41,8 @@ internal sealed class ControlledPooler : IAsyncDisposable
     public PauseLeases Keeper { get; }
 
     public LoginCheck Logins { get; }
+
+    public DefectCheck Defects { get; }
 
     /// <param name="template">Says which databases follow the primary; null if all do.</param>
     public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time, PoolerTemplate? template = null) =>

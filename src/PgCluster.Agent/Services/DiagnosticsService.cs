@@ -37,12 +37,20 @@ internal sealed class DiagnosticsService(
 
     public override async Task<CheckPoolerLoginsResponse> CheckPoolerLogins(CheckPoolerLoginsRequest request, ServerCallContext context)
     {
-        var pooler = poolers.FirstOrDefault(p => p.Config.Name == request.Pooler)
-            ?? throw new PgClusterException(Reason.PoolerNotFound, $"this process does not control a pooler named {request.Pooler}");
+        var pooler = PoolerNamed(request.Pooler);
         var checks =
             await pooler.Logins.RunAsync((await peers(context.CancellationToken)).Settings(request.Primary), context.CancellationToken);
         return new() { ChecksJson = JsonSerializer.Serialize(checks, EngineJson.Default.PreflightCheckArray) };
     }
+
+    public override async Task<CheckPoolerDefectsResponse> CheckPoolerDefects(CheckPoolerDefectsRequest request, ServerCallContext context)
+    {
+        var checks = await PoolerNamed(request.Pooler).Defects.RunAsync(context.CancellationToken);
+        return new() { ChecksJson = JsonSerializer.Serialize(checks.ToArray(), EngineJson.Default.PreflightCheckArray) };
+    }
+
+    private ControlledPooler PoolerNamed(string name) => poolers.FirstOrDefault(pooler => pooler.Config.Name == name)
+        ?? throw new PgClusterException(Reason.PoolerNotFound, $"this process does not control a pooler named {name}");
 
     // Uses a dedicated thread, because the thread pool renews the leader lease.
     public override Task<GetLogResponse> GetLog(GetLogRequest request, ServerCallContext context) =>

@@ -10,6 +10,12 @@ internal static class NewClusterDefaults
 {
     public const string SynchronousModeOption = "synchronous.mode";
 
+    /// <summary>
+    /// The empty last item avoids <see cref="KnownDefect.PoolerEmptyOption"/>. Ignoring "options" does not, and PgBouncer would then drop
+    /// a client's search_path without an error.
+    /// </summary>
+    public const string IgnoredParameters = "ignore_startup_parameters = extra_float_digits,";
+
     private const int MinSenders = 10;
 
     // WAL senders and slots in addition to one for each node. A base backup uses two.
@@ -96,7 +102,8 @@ internal static class NewClusterDefaults
         "pool_mode = transaction",
         "; The pool size applies to each role. PostgreSQL's max_connections must cover the pools of all poolers.",
         Invariant($"default_pool_size = {Math.Clamp(PooledConnections / Math.Max(1, config.Poolers.Count), 1, MaxPoolSize)}"),
-        "ignore_startup_parameters = extra_float_digits",
+        "; Without the final comma, any client could hang PgBouncer 1.20 to 1.26.0.",
+        IgnoredParameters,
         "",
         "; Connect to a new primary at once, and detect a lost host within leader.ttl.",
         "server_login_retry = 0.1",

@@ -11,8 +11,6 @@ namespace PgCluster.Hosts;
 /// </summary>
 internal sealed partial class PoolerConversion(HostPlan plan, PoolerConfig pooler)
 {
-    private const string LocalRule = "local all all scram-sha-256";
-
     private readonly LocalServer _server = new(plan);
     private readonly string _rules = ProductionTemplate.HbaFile(pooler);
     private readonly string _users = ProductionTemplate.AuthFile(pooler);
@@ -20,11 +18,11 @@ internal sealed partial class PoolerConversion(HostPlan plan, PoolerConfig poole
     /// <returns>False if following the server could refuse a client that the pooler admits now, or the reverse.</returns>
     public async Task<bool> TryPlanAsync(CancellationToken cancellationToken)
     {
-        var generated = HostTexts.PoolerAccess(plan.Host.Config) + LocalRule + "\n";
+        var generated = HostTexts.PoolerAccess(plan.Host.Config) + HostTexts.LocalPoolerRule + "\n";
         var logins = UserLine().Matches(Read(_users)).Select(line => (Role: Unquoted(line.Groups[1]), Secret: Unquoted(line.Groups[2])))
             .ToList();
         if (plan.Host.Node is null || !await _server.IsRunningAsync(cancellationToken)
-            || !GeneratedTemplate.Settings(generated).SetEquals(GeneratedTemplate.Settings(Read(_rules)).Append(LocalRule))
+            || !GeneratedTemplate.AreGeneratedRules(Read(_rules), plan.Host.Config)
             || (await _server.QueryAsync("SELECT rolname FROM pg_roles WHERE rolsuper OR rolreplication", cancellationToken))
                 .Split('\n').Append(pooler.User).Intersect(logins.Select(login => login.Role)).Any())
         {

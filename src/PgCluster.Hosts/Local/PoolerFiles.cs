@@ -86,6 +86,12 @@ internal sealed partial class PoolerFiles(HostPlan plan, PoolerConfig pooler)
             return null;
         }
 
+        var rules = ProductionTemplate.HbaFile(pooler);
+        if (!follows && File.Exists(rules) && GeneratedTemplate.AreGeneratedRules(Read(rules), Config))
+        {
+            plan.Write("rules", [Own(rules, HostTexts.PoolerAccess(Config))]);
+        }
+
         var (version, hasReader) = (await VersionAsync(cancellationToken), isDamaged || GeneratedTemplate.HasReader(text));
         var template = Own(pooler.TemplateFile, ProductionTemplate.Text(Config, pooler, version, follows, hasReader));
         plan.Write("pooler", [template]);

@@ -25,17 +25,24 @@ internal static class GeneratedTemplate
     /// </summary>
     /// <param name="users">The content of the user list; null if it does not exist.</param>
     public static bool HasEmptyLogins(string? users, string rules, ClusterConfig config) =>
-        users is not null && Settings(users).Count == 0 && Settings(rules).Count > 0
-        && Settings(rules).Where(rule => !rule.StartsWith("local ", StringComparison.Ordinal)).ToHashSet()
-            .SetEquals(Settings(HostTexts.PoolerAccess(config)));
+        users is not null && Settings(users).Count == 0 && Settings(rules).Count > 0 && AreGeneratedRules(rules, config);
+
+    /// <summary>True for the unedited rules of any version. The conversion of a pooler adds a local rule, which does not count.</summary>
+    public static bool AreGeneratedRules(string rules, ClusterConfig config)
+    {
+        var present = Settings(rules).Where(rule => rule != HostTexts.LocalPoolerRule).ToHashSet();
+        return present.SetEquals(Settings(HostTexts.PoolerAccess(config)))
+            || present.SetEquals(Settings(HostTexts.EarlierPoolerAccess(config)));
+    }
 
     public static HashSet<string> Settings(string text) =>
         [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => line is [not (';' or '#'), ..])];
 
-    /// <summary>The settings without those that the templates of version 0.2.0 lack.</summary>
+    /// <summary>The settings without those that the templates of version 0.2.0 lack, and with the comma that 0.4.0 lacks.</summary>
     private static HashSet<string> Comparable(string text, ClusterConfig config) =>
     [
         .. Settings(text.Replace(NewClusterDefaults.ConnectQuery(config), "", StringComparison.Ordinal))
+            .Select(line => line + "," == NewClusterDefaults.IgnoredParameters ? NewClusterDefaults.IgnoredParameters : line)
             .Where(line => line != ProductionTemplate.ClientCa(config) && line != NewClusterDefaults.LoginTimeout(config)),
     ];
 }

@@ -1,4 +1,6 @@
+using PgCluster.Engine;
 using PgCluster.Engine.Access;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;
 
@@ -11,6 +13,9 @@ internal static class HostTexts
 
     /// <summary>The exit status by which pgcluster pooler-gate delays PgBouncer. A failure of that command must not delay it.</summary>
     public const int ClosedGateStatus = 75;
+
+    /// <summary>Admits the logins that the conversion of a pooler makes over its Unix socket.</summary>
+    public const string LocalPoolerRule = "local all all scram-sha-256";
 
     private const string Generated = "# Written by pgcluster host setup, which replaces this file. Use systemctl edit for other settings.";
 
@@ -45,12 +50,25 @@ internal static class HostTexts
 
     public static string ObserverUnit(string name) => Lines(Generated, "[Service]", $"Environment=PGCLUSTER_NODE={name}");
 
-    public static string PoolerAccess(ClusterConfig config) =>
-        Lines(
-            [
-                "# The clients that PgBouncer admits. Reload PgBouncer after a change.",
-                .. NewServerAccess.OfApplications(config, config.Tls.Enabled)
-            ]);
+    /// <summary>
+    /// The rules of a pooler with its own user list. They avoid <see cref="KnownDefect.PoolerEmptyPassword"/>, because md5 accepts no empty
+    /// password. The rule for md5 also serves the listed roles if PgBouncer skips the first rule, as it does for an empty line in the list.
+    /// </summary>
+    public static string PoolerAccess(ClusterConfig config) => Lines(
+    [
+        "# The clients that PgBouncer admits. Reload PgBouncer after a change.",
+        "# Do not offer scram-sha-256 to all users: before 1.26.2, a removed role could then log in with an empty password.",
+        .. ApplicationRules(config).SelectMany(rule => new[]
+        {
+            (rule with { User = ProductionTemplate.ListedRoles }).Text, (rule with { Method = "md5" }).Text,
+        }),
+    ]);
+
+    /// <summary>The rules that versions before 0.5.0 wrote instead of <see cref="PoolerAccess"/>.</summary>
+    public static string EarlierPoolerAccess(ClusterConfig config) => Lines([.. ApplicationRules(config).Select(rule => rule.Text)]);
 
     public static string Lines(params string[] lines) => string.Join('\n', lines) + "\n";
+
+    private static IEnumerable<HbaRule> ApplicationRules(ClusterConfig config) =>
+        NewServerAccess.OfApplications(config, config.Tls.Enabled).Select(line => HbaRule.Of(line.Split(' ')));
 }

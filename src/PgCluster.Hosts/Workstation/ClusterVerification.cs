@@ -1,5 +1,6 @@
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Sites;
+using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;
 
@@ -11,7 +12,8 @@ internal sealed class ClusterVerification(TimeProvider time)
     // Some warnings after the start of a service end within seconds.
     private static readonly TimeSpan WarningsSettle = TimeSpan.FromSeconds(15);
 
-    private static readonly string[] Lasting = [BackupCheckup.Configured, Adapters.Etcd.EtcdRolesCheck.Name, StoreChecks.Quorum];
+    private static readonly string[] Lasting =
+        [BackupCheckup.Configured, Adapters.Etcd.EtcdRolesCheck.Name, PoolerDefects.Name, StoreChecks.Quorum];
 
     // These follow from the state of the hosts, so a repeated operation must not excuse them.
     private static readonly string[] Required = ["BackupNode", "CertificateExpiry", "ClusterPolicy", "HostLoss"];

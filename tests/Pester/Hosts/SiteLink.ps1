@@ -36,7 +36,7 @@ function Get-Writable([string[]] $Names) {
 
 function Get-Upstream { (Get-PgClusterNode | Where-Object IsRemote).Upstream }
 
-function Get-Cause { Test-PgCluster -Detailed -Skip StoreRoles, FailoverTime | Where-Object { $_.Status -ne 'Passed' -and -not $_.CausedBy } }
+function Get-Cause { Test-PgCluster -Detailed -Skip StoreRoles, PoolerDefects, FailoverTime | Where-Object { $_.Status -ne 'Passed' -and -not $_.CausedBy } }
 
 function Wait-Write([string] $Uri) {
     Wait-Until { Test-Program { timeout 10 psql -Xc "INSERT INTO writes VALUES ('probe', 1)" $Uri } } 'a write' -BudgetSec 60

@@ -10,9 +10,13 @@ public sealed class KnownDefectTests
     {
         var rows = KnownDefect.All.Select(defect =>
             $"| {defect.Program} | {string.Join("; ", defect.Ranges.Select(range => $"{range.From} to before {range.Before}"))} "
-                + $"| It {defect.Effect}. | {defect.Handling} |");
+                + $"| It {defect.Summary}. | {defect.Handling} |");
 
-        Assert.Contains($"---|\n{string.Join('\n', rows)}\n\n", File.ReadAllText($"{SourceTree.Root}/docs/reference/limits.md"));
+        const string Page = "docs/reference/limits.md";
+        const string Header = "| program | versions | defect | handling |\n|---|---|---|---|\n";
+        var around = File.ReadAllText(SourceTree.PathOf(Page)).Split(Header);
+
+        GeneratedPage.Verify(Page, $"{around[0]}{Header}{string.Join('\n', rows)}\n\n{around[1].Split("\n\n", 2)[1]}");
     }
 
     [Theory]

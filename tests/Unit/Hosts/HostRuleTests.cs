@@ -141,6 +141,18 @@ public sealed class HostRuleTests
     }
 
     [Fact]
+    public void The_pooler_files_of_version_0_4_are_recognized_as_generated()
+    {
+        var host = new HostRoles(Documents.Of(3).Config, "pg1");
+        var template = ProductionTemplate.Text(host.Config, host.Pooler!, "1.18.0");
+        var rules = string.Join('\n', host.Config.Postgres.AllowFrom.Select(network => $"hostssl all all {network} scram-sha-256"));
+
+        Assert.Contains("= extra_float_digits,\n", template, StringComparison.Ordinal);
+        Assert.True(GeneratedTemplate.Matches(template.Replace("float_digits,", "float_digits", StringComparison.Ordinal), host));
+        Assert.True(GeneratedTemplate.HasEmptyLogins("", rules, host.Config));
+    }
+
+    [Fact]
     public void A_template_of_the_previous_version_is_recognized_as_generated()
     {
         var host = new HostRoles(Documents.Of(3).Config, "pg1");

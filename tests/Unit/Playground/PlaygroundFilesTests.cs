@@ -99,7 +99,7 @@ public sealed class PlaygroundFilesTests
         var template = PlaygroundFiles.PoolerTemplate(State, Paths, State.Poolers[1], config);
         Assert.Contains("tcp_user_timeout = 2250\n", template, StringComparison.Ordinal);
         Assert.Contains("app = host={{.Host}} port={{.Port}} dbname={{.Database}} connect_query=", template, StringComparison.Ordinal);
-        Assert.Contains("ignore_startup_parameters = extra_float_digits\n", template, StringComparison.Ordinal);
+        Assert.Contains("ignore_startup_parameters = extra_float_digits,\n", template, StringComparison.Ordinal);
         var ini = PlaygroundFiles.Render(template, State.Servers[0]);
         Assert.Contains("app = host=127.0.0.1 port=20010 dbname=app ", ini, StringComparison.Ordinal);
         Assert.DoesNotContain("{{", ini, StringComparison.Ordinal);

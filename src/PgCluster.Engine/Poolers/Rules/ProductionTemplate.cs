@@ -13,6 +13,9 @@ internal static class ProductionTemplate
     public const string Heading =
         "; The proxy generates PgBouncer's configuration from the template. Edit the template, not the generated file.";
 
+    /// <summary>In PgBouncer's rules, the roles of <see cref="AuthFile"/>. PgBouncer reads the first name of each line.</summary>
+    public const string ListedRoles = "@userlist.txt";
+
     // A name has at most 63 characters, with its suffix.
     private const int LongestReadDatabase = 60;
 
