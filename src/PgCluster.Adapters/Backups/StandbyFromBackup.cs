@@ -12,26 +12,31 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
     // The repository is only a shortcut, and the standby is stopped meanwhile.
     private static readonly TimeSpan ChoiceTimeout = TimeSpan.FromSeconds(15);
 
-    // A standby from the repository that did not begin to stream is replaced by a base backup.
+    // After a restore that failed or was cancelled, the next attempt takes a base backup.
     private bool _isUnconfirmed;
 
-    /// <summary>Returns false, and leaves no restored files, when no backup is suitable or its restore fails.</summary>
-    internal async Task<bool> TryRestoreAsync(
+    /// <summary>Returns what it restored. Null, with no restored files left, when no backup is suitable or its restore fails.</summary>
+    internal async Task<string?> TryRestoreAsync(
         UpstreamLink link, IReadOnlyList<BackupLocation> places, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         if (prepared.TryMoveTo(places))
         {
             LogPrepared(server.Logger);
             await CopyConfigurationAsync(link, places[0].Copy, cancellationToken);
-            return true;
+            return "the copy of the side server";
+        }
+
+        if (_isUnconfirmed || server.Unproven.IsSet || engine.Config.ReadOnly)
+        {
+            return null;
         }
 
         using var limit = new TimeLimit(ChoiceTimeout, server.Time, cancellationToken);
         try
         {
-            if (_isUnconfirmed || engine.Config.ReadOnly || await ChooseAsync(link, places, limit.Token) is not { } backup)
+            if (await ChooseAsync(link, places, limit.Token) is not { } backup)
             {
-                return false;
+                return null;
             }
 
             _isUnconfirmed = true;
@@ -43,19 +48,19 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
                 backup, places, percent => progress?.Invoke(new(backup.DatabaseBytes / 100 * percent, backup.DatabaseBytes)),
                 cancellationToken);
             await CopyConfigurationAsync(link, places[0].Copy, cancellationToken);
-            return true;
+            return $"backup {backup.Label}";
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             LogUnusable(server.Logger, e is PgClusterException ? e.Message : "it did not respond in time");
             places.Select(place => place.Copy).Where(Directory.Exists).ToList().ForEach(copy => Directory.Delete(copy, recursive: true));
-            return false;
+            return null;
         }
     }
 
     internal bool SetRestoreCommand(PostgresAutoConf conf) => conf.Set("restore_command", engine.RestoreCommand);
 
-    internal void NoteStreaming() => _isUnconfirmed = false;
+    internal void NoteCaughtUp() => _isUnconfirmed = false;
 
     private async Task<ClusterBackup?> ChooseAsync(
         UpstreamLink link, IReadOnlyList<BackupLocation> places, CancellationToken cancellationToken)
@@ -63,6 +68,13 @@ internal sealed partial class StandbyFromBackup(ServerInstance server, PgBackRes
         await engine.KillLeftoversAsync(places[0].Work, cancellationToken);
         var upstream = await link.ReadAsync(cancellationToken);
         var catalog = await CatalogReader.ReadAsync(engine, CatalogDepth.RecentWal, cancellationToken);
+
+        // The restored standby would follow the latest timeline in the archive, even one that another server has begun.
+        if (catalog.NewestTimeline > upstream.History.Timeline)
+        {
+            return null;
+        }
+
         if (RestoreRule.BackupForStandby(catalog, upstream) is not { } backup)
         {
             return null;

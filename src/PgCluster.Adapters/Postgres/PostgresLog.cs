@@ -49,10 +49,18 @@ internal static partial class PostgresLog
         KeptIfAny(logger, node, kept);
     }
 
-    internal static void Cloned(ILogger logger, string node, string upstream, string kept, long elapsedMs)
+    internal static void Cloned(ILogger logger, string node, string upstream, InstalledCopy copy, long elapsedMs)
     {
-        BaseBackupDone(logger, node, upstream, elapsedMs);
-        KeptIfAny(logger, node, kept);
+        if (copy.IsFromRepository)
+        {
+            RestoreDone(logger, node, copy.Source, upstream, elapsedMs);
+        }
+        else
+        {
+            BaseBackupDone(logger, node, upstream, elapsedMs);
+        }
+
+        KeptIfAny(logger, node, copy.Kept ?? "");
     }
 
     private static void KeptIfAny(ILogger logger, string node, string kept)
@@ -71,6 +79,13 @@ internal static partial class PostgresLog
 
     [LoggerMessage(3009, LogLevel.Information, "PostgreSQL on {Node} was initialized from a base backup of {Upstream} in {ElapsedMs} ms")]
     private static partial void BaseBackupDone(ILogger logger, string node, string upstream, long elapsedMs);
+
+    [LoggerMessage(
+        3092, LogLevel.Information, "PostgreSQL on {Node} was initialized from {Source}, and streams from {Upstream} after {ElapsedMs} ms")]
+    private static partial void RestoreDone(ILogger logger, string node, string source, string upstream, long elapsedMs);
+
+    [LoggerMessage(3093, LogLevel.Warning, "Taking a base backup of {Upstream}, because the restored standby {Node} failed: {Error}")]
+    internal static partial void BackupCannotCatchUp(ILogger logger, string node, string upstream, string error);
 
     [LoggerMessage(3091, LogLevel.Information, "The data that {Node} discarded is kept in {Kept}")]
     private static partial void DiscardedDataKept(ILogger logger, string node, string kept);

@@ -46,6 +46,8 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal LocalTimelines Timelines => new(Options.DataDirectory);
 
+    internal UnprovenCopy Unproven => new(Options.DataDirectory, Owner);
+
     internal FallbackConfiguration Fallback => new(Options.DataDirectory, Owner);
 
     internal string[] ConfigArguments => PackagedServer.Arguments(Major, FindConfigFile());

@@ -27,7 +27,10 @@ internal static class ProcessTree
     internal static IReadOnlyList<ProcessIdentity> ChildrenTitled(int pid, string word) =>
         [.. ChildrenOf(pid).Where(child => HasTitle(child.Pid, word))];
 
-    internal static bool HasTitle(int pid, string word) => Read(pid, "cmdline").Split(' ', '\0').Contains(word, StringComparer.Ordinal);
+    internal static bool HasTitle(int pid, string word) => TitleOf(pid).Contains(word, StringComparer.Ordinal);
+
+    /// <summary>The words of its command line, as ps shows it.</summary>
+    internal static string[] TitleOf(int pid) => Read(pid, "cmdline").Split(' ', '\0');
 
     internal static TimeSpan AgeOf(ProcessIdentity process) =>
         TimeSpan.FromSeconds((BootClock.NowNanoseconds / 1e9) - ((double)process.StartTicks / TicksPerSecond));

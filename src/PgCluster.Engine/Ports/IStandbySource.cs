@@ -32,8 +32,8 @@ internal interface IStandbySource
 
     /// <summary>
     /// Reinitializes this stopped server. Takes a base backup of <paramref name="upstream"/> next to the data directory, copies in the
-    /// node's own configuration, swaps the directories, starts the server, and removes the old directory once it streams. Safe to repeat
-    /// after a crash.
+    /// node's own configuration, swaps the directories, starts the server, and removes the old directory once it streams and has caught
+    /// up. A backup from the repository is tried first, and replaced by a base backup if it cannot catch up. Safe to repeat after a crash.
     /// </summary>
     /// <param name="upstream">The server to copy and to follow.</param>
     /// <param name="keepOld">

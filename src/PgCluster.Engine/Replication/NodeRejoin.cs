@@ -291,7 +291,8 @@ internal sealed class NodeRejoin(NodeContext node)
             return new RejoinOutcome(RejoinMethod.Follow, null);
         }
 
-        return new RejoinOutcome(RejoinMethod.Clone, (await CloneAsync(job, plan, leader, cancellationToken)).KeptDirectory);
+        var cloned = await CloneAsync(job, plan, leader, cancellationToken);
+        return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory) { Source = cloned.Source };
     }
 
     /// <summary>Takes the base backup from a standby if one is configured and healthy. After a failure there, the leader is used.</summary>
@@ -342,7 +343,7 @@ internal sealed class NodeRejoin(NodeContext node)
                 $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL "
                     + $"were discarded")
             : "";
-        var report = node.History.Describe(OperationKinds.Rejoin, $"{node.Self.Name}: {plan.Why}{loss}{kept}", began);
+        var report = node.History.Describe(OperationKinds.Rejoin, $"{node.Self.Name}: {plan.Why}{outcome.SourceClause}{loss}{kept}", began);
         report = report with
         {
             Outcome = method == RejoinMethod.Impossible ? OperationOutcome.NeedsOperator : OperationOutcome.Succeeded,

@@ -35,8 +35,7 @@ public sealed class StandbyRepairTests(BackupLab lab) : IClassFixture<BackupLab>
         await SetNoFailoverAsync(other, false);
 
         // pgBackRest has refused the second partial segment (error 45), and has never waited for its timeout (error 82).
-        var logs = Directory.GetFiles(Path.Combine(lab.Info.Path, repaired), "*.log", SearchOption.AllDirectories);
-        var log = string.Concat(logs.Select(File.ReadAllText));
+        var log = ReadLogs(repaired);
         Assert.Contains("ERROR: [045]", log, StringComparison.Ordinal);
         Assert.DoesNotContain("ERROR: [082]", log, StringComparison.Ordinal);
     }
@@ -57,6 +56,46 @@ public sealed class StandbyRepairTests(BackupLab lab) : IClassFixture<BackupLab>
         await UntilArchiveIsCompleteAsync();
     }
 
+    [Fact]
+    public async Task A_standby_that_cannot_replay_the_WAL_after_the_backup_gets_a_base_backup()
+    {
+        await lab.WaitUntilLedAndSoundAsync();
+        var backup = await lab.BackUpAsync();
+        var primary = await lab.PrimaryAsync();
+        var (first, second) = await StandbysAsync();
+        await BackupLab.SucceedAsync(await PlanCloneAsync(first));
+        Assert.Contains($"initialized from backup {backup.Label}", ReadLogs(first), StringComparison.Ordinal);
+        await lab.EndPostmasterAsync(second, UnixSignal.Interrupt);
+        await CrashAsync(first);
+
+        // The stopped standby streams when it is started, and then crashes too.
+        var follow = await lab.Cluster.PrepareAsync(new RepairRequest { Node = second, Actor = "it@here" }, Token);
+        Assert.NotEqual(OperationOutcome.Succeeded, (await follow.RunAsync(null, Token)).Outcome);
+
+        var report = await (await PlanCloneAsync(first)).RunAsync(null, Token);
+
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+        Assert.Equal("1", await lab.AskAsync(lab.PortOf(first), "SELECT count(*) FROM after_tablespace"));
+        Assert.Contains($"Taking a base backup of {primary}, because the restored standby", ReadLogs(first), StringComparison.Ordinal);
+
+        // The agent dies after it has put the backup in place. Its successor finds a standby that crashes.
+        var global = Path.Combine(lab.DataOf(second), "global");
+        await File.WriteAllTextAsync(Path.Combine(global, "old"), "", Token);
+        var interrupted = (await PlanCloneAsync(second)).RunAsync(null, Token);
+        await Poll.UntilAsync(
+            "the backup is in place", () => !File.Exists(Path.Combine(global, "old")) && Directory.Exists(global), BackupLab.Patience);
+        await lab.KillAsync("agent-" + second);
+        await interrupted;
+        await lab.StartAgainAsync("agent-" + second);
+        await lab.UntilAllAsync("SELECT count(*) FROM after_tablespace", "1");
+        await Poll.UntilAsync("the history names the source", async () => (await lab.Cluster.GetHistoryAsync(Token)).Any(entry =>
+            entry.Kind == "rejoin" && entry.Why.Contains($"from a base backup of {primary}", StringComparison.Ordinal)));
+        await lab.WaitUntilLedAndSoundAsync();
+    }
+
+    private string ReadLogs(string node) =>
+        string.Concat(Directory.GetFiles(Path.Combine(lab.Info.Path, node), "*.log").Select(File.ReadAllText));
+
     private async Task SetNoFailoverAsync(string node, bool value)
     {
         var request = new SetNodeRequest { Name = node, NoFailover = value, Actor = "it@here" };
@@ -64,10 +103,30 @@ public sealed class StandbyRepairTests(BackupLab lab) : IClassFixture<BackupLab>
         await lab.WaitUntilLedAndSoundAsync();
     }
 
+    private async Task<IOperation> PlanCloneAsync(string node) =>
+        await lab.Cluster.PrepareAsync(new RepairRequest { Node = node, Method = RepairMethod.Clone, Actor = "it@here" }, Token);
+
     private async Task<(string First, string Second)> StandbysAsync()
     {
         var standbys = lab.Names.Except([await lab.PrimaryAsync()]).ToArray();
         return (standbys[0], standbys[1]);
+    }
+
+    /// <summary>Writes the record of a tablespace whose directory no longer exists when a standby replays it.</summary>
+    private async Task CrashAsync(string standby)
+    {
+        await lab.AskAsync(lab.PortOf(standby), "SELECT pg_wal_replay_pause()");
+
+        // With this much WAL before that record, a restored standby streams before it crashes.
+        await lab.WriteAsync("SET synchronous_commit = local; CREATE TABLE before_tablespace AS SELECT generate_series(1, 150000) AS id");
+        var directory = lab.NewDirectory("tablespace");
+        await lab.WriteAsync($"CREATE TABLESPACE gone LOCATION '{directory}'");
+        await lab.WriteAsync("DROP TABLESPACE gone");
+        await lab.WriteAsync("CREATE TABLE after_tablespace AS SELECT 1 AS id");
+        Directory.Delete(directory);
+        var postmaster = lab.Postmaster(standby);
+        await lab.AskAsync(lab.PortOf(standby), "SELECT pg_wal_replay_resume()");
+        await Poll.UntilAsync($"{standby} has crashed", () => !postmaster.IsRunning);
     }
 
     /// <summary>Returns the timeline that the manual promotion began.</summary>

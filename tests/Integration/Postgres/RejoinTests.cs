@@ -261,6 +261,44 @@ public sealed class RejoinTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
+    public async Task A_standby_without_its_configuration_file_is_reinitialized_under_its_own_name()
+    {
+        await _lab.StartAsync("cluster_name = 'shop/pg01'", "pg01", "pg02");
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
+        File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "postgresql.conf"));
+
+        var plan = RejoinRule.Decide(await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token), All);
+        await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token);
+
+        Assert.Equal((RejoinMethod.Clone, "shop/pg02"), (plan.Method, await _lab.QueryAsync("pg02", "SHOW cluster_name")));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_base_backup_of_a_lagging_standby_fails_if_a_later_record_stops_it()
+    {
+        await _lab.StartAsync("", "pg01", "pg02", "pg03");
+        await _lab["pg03"].Process.StopAsync(ShutdownMode.Fast, Token);
+        await _lab.QueryAsync("pg02", "SELECT pg_wal_replay_pause()");
+        var tablespace = Directory.CreateDirectory(Path.Combine(_lab.Root, "tablespace")).FullName;
+        PostgresLab.Account?.Own(tablespace);
+
+        // With this much WAL before that record, the copy streams before it crashes.
+        await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 500000) AS id");
+        await _lab.QueryAsync("pg01", $"CREATE TABLESPACE gone LOCATION '{tablespace}'");
+        await _lab.QueryAsync("pg01", "DROP TABLESPACE gone");
+        Directory.Delete(tablespace);
+        var written = (await _lab["pg01"].ProbeAsync(Token)).FlushLsn;
+        await _lab.ProbeUntilAsync("pg02", status => status.Lsn >= written);
+
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            () => _lab["pg03"].StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token));
+
+        Assert.Equal(Reason.PostgresUnavailable, error.Reason);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
     public async Task A_socket_in_the_data_directory_is_not_preserved_as_a_node_file()
     {
         await _lab.StartAsync("", "pg01", "pg02");

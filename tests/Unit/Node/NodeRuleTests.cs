@@ -325,6 +325,17 @@ public sealed class NodeRuleTests
         Assert.NotEqual(NodeAction.Wait, NodeRule.Decide(situation with { LastLeader = new LastLeader("pg01", 2, "t") }));
     }
 
+    [Theory]
+    [InlineData(NodeState.Crashed, true, NodeAction.Rejoin)]
+    [InlineData(NodeState.Crashed, false, NodeAction.Start)]
+    [InlineData(NodeState.Stopped, true, NodeAction.Start)]
+    internal void A_restored_standby_that_crashes_before_it_has_caught_up_is_rejoined(NodeState state, bool hasPrimary, NodeAction expected)
+    {
+        var situation = Situation(NodeRole.Standby, state, "pg02@3", "pg02@3", "-") with { Starting = true, LeaderIsPrimary = hasPrimary };
+
+        Assert.Equal(expected, NodeRule.Decide(situation with { Server = situation.Server with { IsUnprovenCopy = true } }));
+    }
+
     [Fact]
     public void An_empty_data_directory_is_initialized_only_from_a_promoted_leader()
     {

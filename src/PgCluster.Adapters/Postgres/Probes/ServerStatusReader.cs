@@ -73,6 +73,7 @@ internal sealed class ServerStatusReader(
             return status with
             {
                 Restoring = server.IsRestoring(),
+                IsUnprovenCopy = server.Unproven.Update(status),
                 Ancestors = ReadAncestors(status.Timeline),
                 PendingSettings = _program.Read(postmaster.Pid, status.ServerVersion, server.Owner) is { } program
                     ? [.. status.PendingSettings, program]
@@ -129,6 +130,7 @@ internal sealed class ServerStatusReader(
                 Role = server.RoleOnDisk(),
                 Deposed = server.IsDeposed(),
                 HalfRewound = server.Rewinding().Phase != RewindPhase.None,
+                IsUnprovenCopy = server.Unproven.IsSet,
                 Restoring = server.IsRestoring(),
                 Timeline = timeline,
                 Ancestors = ReadAncestors(timeline),

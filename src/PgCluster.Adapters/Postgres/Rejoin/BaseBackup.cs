@@ -14,7 +14,10 @@ internal sealed class BaseBackup(
     private List<BackupLocation> _places = [];
 
     /// <summary>True when the copy was restored from the backup repository, and so needs WAL from the archive.</summary>
-    internal bool IsFromRepository { get; private set; }
+    internal bool IsFromRepository => RepositorySource is not null;
+
+    /// <summary>What was restored, for messages; null for a base backup.</summary>
+    internal string? RepositorySource { get; private set; }
 
     /// <summary>The directory that holds the node's own configuration during the base backup.</summary>
     internal static string OwnFiles(BackupLocation data) => Path.Combine(data.Work, "own");
@@ -50,7 +53,7 @@ internal sealed class BaseBackup(
 
             // First, so that an error in these files does not waste a base backup.
             var own = hasOwn || rewind.Phase != RewindPhase.None ? SaveOwnFiles() : null;
-            IsFromRepository = repository is not null && await repository.TryRestoreAsync(link, _places, progress, cancellationToken);
+            RepositorySource = repository is null ? null : await repository.TryRestoreAsync(link, _places, progress, cancellationToken);
             if (!IsFromRepository)
             {
                 await RunAsync(link, tools, _places, tablespaces, progress, cancellationToken);

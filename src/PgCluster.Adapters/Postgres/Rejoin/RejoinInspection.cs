@@ -28,6 +28,12 @@ internal sealed class RejoinInspection(
                 node = node with { CopyObstacle = await obstacles.FindConfigurationObstacleAsync(cancellationToken) };
             }
 
+            // An interrupted rewind restores the configuration that it has saved.
+            if (node is { HasData: true, Running: false, HalfRewound: false } && IsConfigurationMissingFromData())
+            {
+                node = node with { HasLostConfiguration = await link.HasConfigInDataAsync(cancellationToken) };
+            }
+
             if (node.HasData && node.SystemIdentifier == from.SystemIdentifier && node.History.ForkFrom(from.History)?.Lsn < from.OldestWal)
             {
                 node = node with { HasRestoreCommand = await HasRestoreCommandAsync(cancellationToken) };
@@ -62,6 +68,7 @@ internal sealed class RejoinInspection(
             CanBeRewound = control.CanBeRewound,
             HalfRewound = server.Rewinding().Phase != RewindPhase.None,
             IsEmptied = server.Rewinding().Phase == RewindPhase.Emptied,
+            IsFailedCopy = status.IsFailedCopy,
         };
         if (status is { State: NodeState.Running or NodeState.NotStreaming, Timeline: > 0 })
         {
@@ -76,6 +83,8 @@ internal sealed class RejoinInspection(
         var wal = LocalWal.Read(server.Options.DataDirectory, control);
         return node with { History = wal.History, WalEnd = wal.End, NextWal = wal.End };
     }
+
+    private bool IsConfigurationMissingFromData() => server.FindConfigFile().Length == 0 && !File.Exists(server.MainConfigFile);
 
     private Task<bool> HasRestoreCommandAsync(CancellationToken cancellationToken) =>
         server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken);

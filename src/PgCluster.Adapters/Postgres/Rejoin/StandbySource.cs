@@ -11,8 +11,6 @@ internal sealed class StandbySource(
     RestoreCommandOverride restore, ServerLeftovers leftovers, PostmasterProcess process, BaseBackupObstacles obstacles,
     ServerStatusReader probe, RejoinInspection inspection, StandbyFromBackup? fromBackup) : IStandbySource
 {
-    private static readonly TimeSpan StreamingPoll = TimeSpan.FromMilliseconds(20);
-
     public Task<RejoinSituation> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
         inspection.RunAsync(upstream, cancellationToken);
 
@@ -51,28 +49,25 @@ internal sealed class StandbySource(
         Action<CopyProgress>? progress = null)
     {
         var began = server.Time.GetTimestamp();
-        var (kept, needsArchive) = await ReplaceDataAsync(upstream, keepOld, progress, cancellationToken);
-        if (!needsArchive)
+        var copy = await ReplaceDataAsync(upstream, keepOld, progress, cancellationToken);
+        var kept = copy.Kept;
+        try
         {
-            await restore.SuspendForStartAsync(cancellationToken);
+            await CatchUpAsync(copy, start, cancellationToken);
+        }
+        catch (PgClusterException e) when (copy.IsFromRepository && start is null)
+        {
+            // Another manager's server is not ours to kill. There, the mark makes the next repair take the base backup.
+            PostgresLog.BackupCannotCatchUp(server.Logger, server.Options.NodeName, upstream.Name, e.Message);
+            await process.KillAsync(cancellationToken);
+            copy = await ReplaceDataAsync(upstream, keepOld: false, progress, cancellationToken);
+            await CatchUpAsync(copy, null, cancellationToken);
         }
 
-        await (start ?? process.StartAsync)(cancellationToken);
-        while (await probe.ReadAsync(cancellationToken) is { State: not NodeState.Running } status)
-        {
-            if (status.PostmasterPid == 0)
-            {
-                throw server.Unavailable(
-                    $"exited after the base backup, before it began to stream from {upstream.Name}; see {server.Options.LogFile}");
-            }
-
-            await Task.Delay(StreamingPoll, server.Time, cancellationToken);
-        }
-
-        fromBackup?.NoteStreaming();
+        fromBackup?.NoteCaughtUp();
         BaseBackup.RemoveLeftovers(BackupLocation.Find(server.Options.DataDirectory));
-        PostgresLog.Cloned(server.Logger, server.Options.NodeName, upstream.Name, kept ?? "", server.ElapsedMs(began));
-        return new RejoinResult(true, kept);
+        PostgresLog.Cloned(server.Logger, server.Options.NodeName, upstream.Name, copy with { Kept = kept }, server.ElapsedMs(began));
+        return new RejoinResult(true, kept) { Source = copy.Source };
     }
 
     public async Task CleanUpAfterRejoinAsync(CancellationToken cancellationToken)
@@ -88,8 +83,18 @@ internal sealed class StandbySource(
         server.New().RemoveLeftovers();
     }
 
-    /// <summary>Takes the base backup and puts it in place. Returns where the old data directory or its WAL is kept.</summary>
-    private async Task<(string? Kept, bool NeedsArchive)> ReplaceDataAsync(
+    private async Task CatchUpAsync(InstalledCopy copy, Func<CancellationToken, Task>? start, CancellationToken cancellationToken)
+    {
+        if (!copy.IsFromRepository)
+        {
+            await restore.SuspendForStartAsync(cancellationToken);
+        }
+
+        await new CatchUpWait(server, probe, copy).RunAsync(start ?? process.StartAsync, cancellationToken);
+    }
+
+    /// <summary>Restores a backup or takes a base backup, and puts it in place.</summary>
+    private async Task<InstalledCopy> ReplaceDataAsync(
         UpstreamAddress upstream, bool keepOld, Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         using var gate = await server.EnterGateAsync(cancellationToken);
@@ -107,26 +112,46 @@ internal sealed class StandbySource(
             var hasOwn = (!BackupLocation.OfData(server.Options.DataDirectory).IsEmpty && File.Exists(server.MainConfigFile))
                 || await upstreamConfig.ReachAsync(upstream, () => obstacles.NeedsOwnConfigurationAsync(link, cancellationToken));
             var theirs = hasOwn
-                ? default((string, string)?)
+                ? null
                 : await upstreamConfig.ReachAsync(upstream, () => link.ReadOwnSettingsAsync(cancellationToken));
             var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
             var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(hasOwn, fromBackup, progress, cancellationToken));
             settings.Edit_NeedsGate(
                 conf => upstreamConfig.SetUpstream(conf, upstream, inForce)
                     | (backup.IsFromRepository && restore.Resume(conf) | fromBackup!.SetRestoreCommand(conf))
-                    | (theirs is var (listens, list)
-                        && ListenAddresses.SetOwn(conf, server.Options, listens, upstream.Host) | SetOwnList(conf, list, upstream)),
+                    | (theirs is not null && SetOwnSettings(conf, theirs, upstream)),
                 clone);
             DurableFile.Delete(Path.Combine(clone, UpstreamConfig.DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
+            var position = await MarkIfUnprovenAsync(clone, backup.IsFromRepository, link, cancellationToken);
             var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken);
             await KillIntruderAsync(cancellationToken);
-            return (backup.Swap(keepOld) ?? wal, backup.IsFromRepository);
+            var kept = backup.Swap(keepOld) ?? wal;
+            return new(backup.RepositorySource ?? $"a base backup of {upstream.Name}", backup.IsFromRepository, position, kept);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw server.Unavailable("could not move the new base backup into place", e);
         }
+    }
+
+    /// <summary>Returns the position up to which the copy must replay.</summary>
+    private async Task<Lsn> MarkIfUnprovenAsync(string copy, bool isFromRepository, UpstreamLink link, CancellationToken cancellationToken)
+    {
+        var system = await upstreamConfig.ReachAsync(link.Upstream, () => link.IdentifyAsync(cancellationToken));
+        var position = new Lsn((ulong)system.XLogPos);
+        var mark = new UnprovenCopy(copy, server.Owner);
+        if (isFromRepository)
+        {
+            mark.Set(position);
+        }
+        else
+        {
+            // The copy has got the mark of the old data directory together with the node's own files.
+            mark.Remove();
+        }
+
+        return position;
     }
 
     /// <summary>A server that another program started on the old files during the base backup would write into the new ones.</summary>
@@ -165,6 +190,19 @@ internal sealed class StandbySource(
             PostgresLog.WalNotKept(server.Logger, server.Options.NodeName, e.Message);
             return null;
         }
+    }
+
+    /// <summary>Replaces the settings that describe the upstream in a copy of its configuration.</summary>
+    private bool SetOwnSettings(PostgresAutoConf conf, UpstreamSettings theirs, UpstreamAddress upstream)
+    {
+        var changed = ListenAddresses.SetOwn(conf, server.Options, theirs.ListenAddresses, upstream.Host);
+        changed |= SetOwnList(conf, theirs.SynchronousStandbyNames, upstream);
+        if (ClusterName.ForCopy(theirs.ClusterName, upstream.Name, server.Options.NodeName) is { } name)
+        {
+            changed |= conf.Set("cluster_name", name);
+        }
+
+        return changed;
     }
 
     /// <summary>

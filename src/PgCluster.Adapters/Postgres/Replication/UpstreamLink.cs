@@ -115,10 +115,10 @@ internal sealed class UpstreamLink
     }
 
     /// <summary>The settings that are specific to the upstream, and that a new standby must not inherit.</summary>
-    internal async Task<(string ListenAddresses, string SynchronousStandbyNames)> ReadOwnSettingsAsync(CancellationToken cancellationToken)
+    internal async Task<UpstreamSettings> ReadOwnSettingsAsync(CancellationToken cancellationToken)
     {
         await using var connection = await OpenAsync(cancellationToken);
-        return (await ReadAsync("listen_addresses"), await ReadAsync("synchronous_standby_names"));
+        return new(await ReadAsync("listen_addresses"), await ReadAsync("synchronous_standby_names"), await ReadAsync("cluster_name"));
 
         async Task<string> ReadAsync(string name) =>
             await PostgresConnection.ScalarAsync(connection, $"SELECT current_setting('{name}')", cancellationToken) ?? "";
@@ -270,3 +270,6 @@ internal sealed class UpstreamLink
         return builder.ConnectionString + ";Server Compatibility Mode=NoTypeLoading";
     }
 }
+
+/// <summary>The settings of an upstream that describe that node.</summary>
+internal sealed record UpstreamSettings(string ListenAddresses, string SynchronousStandbyNames, string ClusterName);

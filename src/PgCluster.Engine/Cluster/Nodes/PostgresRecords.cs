@@ -81,6 +81,14 @@ internal sealed partial record PostgresStatus
     /// <summary>True for a stopped server whose rewind was interrupted. It cannot be started before another one has finished.</summary>
     public bool HalfRewound { get; init; }
 
+    /// <summary>True for a standby that was restored from a backup, and has not yet replayed the WAL since that backup.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsUnprovenCopy { get; init; }
+
+    /// <summary>True for such a standby that has crashed. A record after the backup may stop it at every start.</summary>
+    [JsonIgnore]
+    public bool IsFailedCopy => this is { IsUnprovenCopy: true, Role: NodeRole.Standby, State: NodeState.Crashed };
+
     /// <summary>Replay position of a standby.</summary>
     public Lsn? ReplayLsn { get; init; }
 

@@ -53,6 +53,12 @@ internal sealed record RejoinNode
 
     /// <summary>True when a restore in place has taken its relation files.</summary>
     public bool IsEmptied { get; init; }
+
+    /// <summary>See <see cref="PostgresStatus.IsFailedCopy"/>.</summary>
+    public bool IsFailedCopy { get; init; }
+
+    /// <summary>True when it is down and has lost its postgresql.conf, and a base backup would include the upstream's.</summary>
+    public bool HasLostConfiguration { get; init; }
 }
 
 /// <summary>The state of the server to stream from.</summary>

@@ -39,7 +39,11 @@ internal sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn Replay
 /// <summary>The result of a rewind or a base backup.</summary>
 /// <param name="Changed">False when pg_rewind found that no rewind was required.</param>
 /// <param name="KeptDirectory">The directory with the discarded data; null when nothing was kept.</param>
-internal sealed record RejoinResult(bool Changed, string? KeptDirectory);
+internal sealed record RejoinResult(bool Changed, string? KeptDirectory)
+{
+    /// <summary>Where the new files came from, such as "a base backup of pg01"; null after a rewind.</summary>
+    public string? Source { get; init; }
+}
 
 /// <summary>What pg_control says after a stop.</summary>
 /// <param name="Clean">True when the server shut down cleanly.</param>

@@ -32,18 +32,19 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             return;
         }
 
+        var source = Config.Backup.IsEnabled ? $"the newest backup or a base backup of {leader}" : $"a base backup of {leader}";
         var (name, text, budget) = method switch
         {
             RepairMethod.Rewind =>
                 ("rewind", $"rewind {node} with pg_rewind and start it as a standby of {leader}", UnlimitedTimeout),
-            RepairMethod.Clone => ("clone", $"replace the data directory of {node} with a base backup of {leader}", UnlimitedTimeout),
+            RepairMethod.Clone => ("clone", $"replace the data directory of {node} with {source}", UnlimitedTimeout),
             _ => ("follow", $"start {node} as a standby of {leader}", Options.RestartTimeout + Options.FollowTimeout),
         };
         LockStep();
         Step("recheck", $"verify that {leader} is still the leader", null, Options.HealthCheckTimeout, Guarded(RecheckAsync));
         Step(name, text, [node], budget, Guarded(BringBackAsync), lasting: true);
         var upstreams = string.Join(" or ", Config.Nodes.Where(n => n.Name == node).SelectMany(n => n.ReplicateFrom).Union([leader]));
-        Step("stream", $"wait until {node} streams from {upstreams}", [node], Options.FollowTimeout, Guarded(StreamAsync));
+        Step("stream", $"wait until {node} streams from {upstreams} and has caught up", [node], UnlimitedTimeout, Guarded(StreamAsync));
     });
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
@@ -103,21 +104,58 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             },
             Details.DiscardedBytes, Details.KeepCopy);
         var outcome = await Peers.Node(Details.Name).RejoinAsync(Token, AddressOf(Details.Upstream!), order, cancellationToken);
-        return $"{outcome.Method}: {Details.Why}{(outcome.KeptDirectory is { } kept ? $"; the discarded data is kept in {kept}" : "")}";
+        var kept = outcome.KeptDirectory is { } directory ? $"; the discarded data is kept in {directory}" : "";
+        return $"{outcome.Method}: {Details.Why}{outcome.SourceClause}{kept}";
     }
 
+    /// <summary>
+    /// A standby streams before it replays what it has received, and a record in that WAL may stop it. The wait lasts as long as the replay
+    /// advances.
+    /// </summary>
     private async Task<string> StreamAsync(CancellationToken cancellationToken)
     {
-        var slots = new SlotWait(Cluster, Options.FollowTimeout);
+        var primary = await ServerOfAsync(Details.Upstream!, cancellationToken);
+        var target = primary.FlushLsn ?? Lsn.Zero;
+        var (furthest, advancedAt) = (Lsn.Zero, Time.GetTimestamp());
         while (true)
         {
             var now = await ServerOfAsync(Details.Name, cancellationToken);
-            if (now.IsReplayingDelayed || CascadeRule.Follows(Config, Details.Name, now, Details.Upstream!, Details.UpstreamTimeline))
+            if (Works(now, target))
             {
-                return await slots.FinishAsync([Details.Name], now.Evidence, cancellationToken);
+                return await new SlotWait(Cluster).FinishAsync([Details.Name], now.Evidence, cancellationToken);
+            }
+
+            if (now.ReplayLsn is { } replayed && replayed > furthest)
+            {
+                (furthest, advancedAt) = (replayed, Time.GetTimestamp());
+            }
+
+            if (Time.GetElapsedTime(advancedAt) > Options.FollowTimeout)
+            {
+                throw Stalled(now);
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
+    }
+
+    private bool Works(PostgresStatus standby, Lsn target)
+    {
+        var follows = CascadeRule.Follows(Config, Details.Name, standby, Details.Upstream!, Details.UpstreamTimeline);
+        var hasCaughtUp = standby.ReplayLsn >= target || standby.ApplyDelayMs > 0;
+        return standby.IsReplayingDelayed || (follows && hasCaughtUp);
+    }
+
+    private PgClusterException Stalled(PostgresStatus standby)
+    {
+        var message = string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Details.Name} has not caught up with {Details.Upstream}, and has made no progress for "
+                + $"{Options.FollowTimeout.TotalSeconds:0.###} s (failover.follow_timeout): {standby.Evidence}");
+        return new PgClusterException(Reason.StepTimeout, message)
+        {
+            Target = Details.Name,
+            Remedy = $"check the PostgreSQL log on {Details.Name}; if a WAL record stops it, run Repair-PgClusterNode -Method Clone",
+        };
     }
 }

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Replication;
 
@@ -45,6 +46,12 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
                     throw new PgClusterException(
                         Reason.InvalidConfiguration,
                         $"could not take a base backup for {request.Name}: {obstacle}") { Target = request.Name };
+                }
+
+                // A restored standby streams before it has replayed the WAL since its backup, and may still have to be replaced.
+                if (own.Job?.Kind == JobKinds.BaseBackup || own.Postgres is { IsUnprovenCopy: true, ApplyDelayMs: 0 })
+                {
+                    return $"the node has not caught up yet: {own.Postgres.Evidence}";
                 }
 
                 var streams = own.Postgres is { State: NodeState.Running, Role: NodeRole.Standby }

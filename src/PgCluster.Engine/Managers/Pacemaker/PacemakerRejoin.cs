@@ -66,7 +66,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
 
         var cloned = await node.Server.StandbySource.CloneAsync(
             upstream, plan.KeepCopy, ct => StartAsync(resource, standby, ct), cancellationToken);
-        return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
+        return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory) { Source = cloned.Source };
     }
 
     /// <summary>Null when the rewind failed and a base backup is allowed instead.</summary>

@@ -15,8 +15,8 @@ internal static class AgentSettings
     /// <summary>The operator chooses their values. The agent changes one only where the cluster would not work otherwise.</summary>
     public static IReadOnlySet<string> Adjusted { get; } = new HashSet<string>(StringComparer.OrdinalIgnoreCase)
     {
-        // A base backup includes the upstream's listen address.
-        "listen_addresses",
+        // A base backup includes the upstream's listen address and name.
+        "listen_addresses", "cluster_name",
 
         // Suspended during a failover or an operation. Like the next two, it is also set when the agent manages the WAL archive.
         "restore_command", "archive_command", "archive_mode",

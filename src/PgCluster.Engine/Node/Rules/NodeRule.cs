@@ -193,6 +193,7 @@ internal static class NodeRule
 
     private static NodeAction StandbyThatIsDown(NodeSituation s) =>
         !MayStart(s) ? NodeAction.None
+        : s.Server.IsFailedCopy && s.LeaderIsPrimary ? NodeAction.Rejoin
         : !s.Server.HalfRewound ? NodeAction.Start
         : s.LeaderIsPrimary ? NodeAction.Rejoin
         : NodeAction.None;

@@ -118,6 +118,10 @@ public sealed class RejoinRuleTests
             ForkedLongAgo with { History = On(5, "1\t0/200\tx\n2\t0/490\tx\n"), WalEnd = Lsn.Parse("0/4A0") }, All, RejoinMethod.Rewind,
             0x10
         },
+        { "restored, crashed", Node with { IsFailedCopy = true }, All, RejoinMethod.Clone, 0 },
+        { "restored, crashed, no base backup", Node with { IsFailedCopy = true }, All with { AllowClone = false }, RejoinMethod.Follow, 0 },
+        { "restored, crashed, no room", Node with { IsFailedCopy = true, CopyObstacle = "not mounted" }, All, RejoinMethod.Follow, 0 },
+        { "no postgresql.conf", Node with { HasLostConfiguration = true }, All, RejoinMethod.Clone, 0 },
         { "half rewound, would fit", Node with { HalfRewound = true }, All, RejoinMethod.Rewind, null },
         { "half rewound, no rewind", Node with { HalfRewound = true }, All with { AllowRewind = false }, RejoinMethod.Clone, null },
         {

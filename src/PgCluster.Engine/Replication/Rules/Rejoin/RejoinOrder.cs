@@ -37,4 +37,11 @@ internal sealed record RejoinInspection(RejoinSituation Situation, long? CopyByt
 /// <summary>The result of a rejoin.</summary>
 /// <param name="Method">The method finally used. A failed rewind may have fallen back to a base backup.</param>
 /// <param name="KeptDirectory">The directory with the discarded data; null when nothing was kept.</param>
-internal sealed record RejoinOutcome(RejoinMethod Method, string? KeptDirectory);
+internal sealed record RejoinOutcome(RejoinMethod Method, string? KeptDirectory)
+{
+    /// <summary>See <see cref="RejoinResult.Source"/>. Null from an older agent too.</summary>
+    public string? Source { get; init; }
+
+    /// <summary>The source as a further clause of a report; empty without one.</summary>
+    public string SourceClause => Source is null ? "" : $"; it was initialized from {Source}";
+}

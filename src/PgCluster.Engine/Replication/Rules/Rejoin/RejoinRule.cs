@@ -98,6 +98,19 @@ internal static class RejoinRule
             return loss with { Method = RejoinMethod.Clone, Why = "a base backup was requested", KeepCopy = options.KeepCopy };
         }
 
+        if (node.HasLostConfiguration)
+        {
+            return Clone(loss with { Method = RejoinMethod.Clone, Why = $"its postgresql.conf is missing; {loss.Why}" }, options);
+        }
+
+        // A crash can have other causes, so a plain start is tried where a base backup is not possible.
+        var mayClone = options.AllowClone && (node.CopyObstacle ?? upstream.CopyObstacle) is null;
+        if (node.IsFailedCopy && loss.Method == RejoinMethod.Follow && mayClone)
+        {
+            const string Why = "it was restored from a backup, and crashed before it had replayed the WAL since that backup";
+            return loss with { Method = RejoinMethod.Clone, Why = Why };
+        }
+
         return loss.Method switch
         {
             RejoinMethod.Rewind => Rewind(node, upstream, loss, options),
