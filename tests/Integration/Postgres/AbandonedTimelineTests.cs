@@ -19,14 +19,15 @@ public sealed class AbandonedTimelineTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Fact]
-    public async Task A_rewind_leaves_no_file_of_the_abandoned_timeline()
+    public async Task A_rewound_node_has_no_file_of_the_abandoned_timeline_and_fetches_none_at_its_start()
     {
         await AbandonAsync("pg01", "pg02");
+        await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
 
         await _lab["pg02"].StandbySource.RewindAsync(_lab.Address("pg01"), keepCopy: false, Token);
 
         Assert.Empty(Directory.GetFiles(WalOf("pg02"), "00000002*", SearchOption.AllDirectories));
-        await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
+        await _lab["pg02"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
     }
 

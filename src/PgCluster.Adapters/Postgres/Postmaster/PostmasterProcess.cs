@@ -53,7 +53,7 @@ internal sealed class PostmasterProcess(
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         var began = server.Time.GetTimestamp();
-        if (tracker.Find() is null && ResumesAsStandby())
+        if (tracker.Find() is null && StartsFromOwnWal())
         {
             // It would adopt the latest timeline in the archive, which another server may have begun. It would then refuse to start, or
             // replay its own WAL past the start of that timeline and never stream. Its upstream tells it which timeline to follow.
@@ -206,9 +206,12 @@ internal sealed class PostmasterProcess(
         }
     }
 
-    /// <summary>False for a base backup, which may need the archive to find the timeline that follows it.</summary>
-    private bool ResumesAsStandby() =>
-        server.IsStandbyOnDisk() && !File.Exists(server.InData("backup_label")) && ControlFile.IsIn(server.Options.DataDirectory);
+    /// <summary>True for a standby, except at the first start of a restored backup, which has no WAL but that of the archive.</summary>
+    private bool StartsFromOwnWal()
+    {
+        var isRestoredBackup = File.Exists(server.InData("backup_label")) && server.Unproven.IsSet;
+        return server.IsStandbyOnDisk() && !isRestoredBackup && ControlFile.IsIn(server.Options.DataDirectory);
+    }
 
     private async Task<ProcessIdentity> Spawn_NeedsGateAsync(
         string[]? fallback, bool readOnly, string[] limits, CancellationToken cancellationToken)
@@ -229,7 +232,7 @@ internal sealed class PostmasterProcess(
         }
 
         server.SkippedTimelines.RemoveUnused();
-        if (ResumesAsStandby())
+        if (StartsFromOwnWal())
         {
             server.Timelines.RemoveUnreachedHistories(await server.ReadControlAsync(cancellationToken));
         }

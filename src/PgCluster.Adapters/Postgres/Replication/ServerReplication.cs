@@ -23,11 +23,6 @@ internal sealed class ServerReplication(
         var wasRunning = tracker.Find() is not null;
         var before = (await settings.ReadAsync(cancellationToken)).Get("primary_conninfo");
         await PrepareStandbyAsync(upstream, cancellationToken);
-        if (!wasRunning)
-        {
-            await restore.SuspendForStartAsync(cancellationToken);
-        }
-
         await process.StartAsync(cancellationToken);
         if (!wasRunning)
         {
