@@ -77,10 +77,11 @@ internal sealed class NodeRejoin(NodeContext node)
         var replacedTimeline = _streamedIn == (situation.Leader.Term, node.Records.Generation)
             ? int.MaxValue
             : situation.LastLeader?.ReplacedTimeline ?? 0;
+        var skippedTimeline = AbandonedTimeline.Of(situation.Server, node.State);
         var replacement = situation.Lineage.ReplacementOf(situation.Server);
         var plan = replacement is not null
             ? RejoinRule.Reinitialize(replacement, inspected, options)
-            : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal);
+            : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal, skippedTimeline);
         node.Rejoin.NoteInspected(situation.Leader.Term);
         if (plan.Method == RejoinMethod.Impossible)
         {

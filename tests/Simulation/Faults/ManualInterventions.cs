@@ -18,7 +18,12 @@ internal static class ManualInterventions
         new(
             ClusterSetup.Shipped(2),
             new("standby-promoted-manually-and-primary-lost", scene => PromoteAsync(scene, "host-lost")) { DestroysState = true }),
-        new(ClusterSetup.Shipped(), new("failover-beside-a-manually-promoted-node", FailOverBesideForkAsync) { DestroysState = true }),
+        new(
+            ClusterSetup.Shipped(),
+            new("failover-beside-a-manually-promoted-node", scene => FailOverBesideForkAsync(scene, false)) { DestroysState = true }),
+        new(
+            ClusterSetup.Shipped(),
+            new("failover-above-a-manually-promoted-node", scene => FailOverBesideForkAsync(scene, true)) { DestroysState = true }),
         new(ClusterSetup.Shipped(), Catalogue.Named("control-file-deleted")) { IsDrill = true },
         new(WithAsynchronousThird(ClusterSetup.Shipped()), new("asynchronous-standby-is-ahead-of-the-new-primary", ReturnAheadAsync)),
     ];
@@ -32,8 +37,9 @@ internal static class ManualInterventions
         await scene.WhileAsync(scene.Dice.Pick(laterFaults), scene.HoldAsync);
     }
 
-    /// <summary>The successor's timeline gets the number of the abandoned one, which has more WAL when the successor restarts.</summary>
-    private static async Task FailOverBesideForkAsync(Scene scene)
+    /// <summary>The abandoned timeline has more WAL than the successor's when the successor restarts.</summary>
+    /// <param name="isRecorded">False to give both timelines the same number, as agents of version 0.4.0 do.</param>
+    private static async Task FailOverBesideForkAsync(Scene scene, bool isRecorded)
     {
         var (successor, fork) = (scene.Cluster["pg2"], scene.Cluster["pg3"]);
         await ForkAsync(scene, fork);
@@ -41,6 +47,11 @@ internal static class ManualInterventions
         files.Wal = files.Checkpoint = Enumerable.Range(0, 2000).Aggregate(files.Wal, (wal, _) => wal.AddCheckpoint());
         await HostFaults.WhileOffAsync(scene.Victim, async () =>
         {
+            if (!isRecorded)
+            {
+                scene.Cluster.Etcd.Commit([], [new StoreOperation.Delete(StoreKeys.AbandonedTimeline)]);
+            }
+
             await ExpectWritesAsync();
             await scene.WaitAsync(Seconds(20), Seconds(21));
             successor.Server.Kill("by the fault");

@@ -13,10 +13,13 @@ internal sealed record AbandonedTimeline(string SystemIdentifier, int Timeline) 
     public static string Key => StoreKeys.AbandonedTimeline;
 
     /// <summary>The highest timeline that a promotion of this standby must exceed, besides those of the earlier leaders.</summary>
-    public static int HighestFor(PostgresStatus standby, ClusterState state) =>
-        AbandonedTimeline.FromJson(state[Key]?.Value) is { } abandoned && abandoned.SystemIdentifier == standby.SystemIdentifier
-            ? Math.Max(abandoned.Timeline, standby.Timeline)
-            : standby.Timeline;
+    public static int HighestFor(PostgresStatus standby, ClusterState state) => Math.Max(Of(standby, state), standby.Timeline);
+
+    /// <summary>The recorded timeline for the data of this server; 0 for none.</summary>
+    public static int Of(PostgresStatus server, ClusterState? state) =>
+        AbandonedTimeline.FromJson(state?[Key]?.Value) is { } abandoned && abandoned.SystemIdentifier == server.SystemIdentifier
+            ? abandoned.Timeline
+            : 0;
 
     /// <summary>Stores this record, unless the primary's timeline or the stored one is as high.</summary>
     public async Task RecordAsync(IClusterStore store, int primaryTimeline, CancellationToken cancellationToken)

@@ -29,6 +29,20 @@ public sealed class AgentRejoinRuleTests
     }
 
     [Theory]
+    [InlineData(2, 1, RejoinMethod.Impossible)]
+    [InlineData(2, 2, RejoinMethod.Rewind)]
+    [InlineData(1, 1, RejoinMethod.Rewind)]
+    internal void A_timeline_that_a_promotion_has_only_skipped_is_left_to_an_operator(int timeline, int replaced, RejoinMethod expected)
+    {
+        var own = Situation(new TimelineHistory(timeline, timeline == 1 ? [] : [new(1, new Lsn(90))]), 600);
+        var situation = own with { Upstream = Leader with { History = Leader.History with { Timeline = 3 } } };
+
+        var plan = RejoinRule.DecideForAgent(situation, new RejoinOptions(), replaced, hasRewrittenWal: false, skippedTimeline: 2);
+
+        Assert.Equal(expected, plan.Method);
+    }
+
+    [Theory]
     [InlineData(true, RejoinMethod.Clone)]
     [InlineData(false, RejoinMethod.Impossible)]
     internal void A_node_that_has_rewritten_wal_needs_a_base_backup(bool allowed, RejoinMethod expected) => Assert.Equal(

@@ -24,7 +24,9 @@ internal static class RejoinRule
     /// </summary>
     /// <param name="replacedTimeline">The highest timeline known to be abandoned, besides those before the leader's own.</param>
     /// <param name="hasRewrittenWal">True when the node has written WAL at positions where the leader has other WAL.</param>
-    public static RejoinPlan DecideForAgent(RejoinSituation situation, RejoinOptions options, int replacedTimeline, bool hasRewrittenWal)
+    /// <param name="skippedTimeline">See <see cref="AbandonedTimeline"/>. No leader has replaced it by taking a higher number.</param>
+    public static RejoinPlan DecideForAgent(
+        RejoinSituation situation, RejoinOptions options, int replacedTimeline, bool hasRewrittenWal, int skippedTimeline = 0)
     {
         var (node, upstream) = situation;
         var plan = Decide(situation, options);
@@ -34,8 +36,9 @@ internal static class RejoinRule
         }
 
         var isSameLine = node.History.ForkFrom(upstream.History) is { Lsn: null };
-        if (Compare(node, upstream).Method != RejoinMethod.Follow
-            && (isSameLine || node.History.Timeline > Math.Max(replacedTimeline, upstream.History.Timeline - 1)))
+        var timeline = node.History.Timeline;
+        var isReplaced = timeline <= replacedTimeline || (timeline < upstream.History.Timeline && timeline > skippedTimeline);
+        if (Compare(node, upstream).Method != RejoinMethod.Follow && (isSameLine || !isReplaced))
         {
             return plan with
             {
