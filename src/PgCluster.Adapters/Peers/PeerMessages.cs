@@ -156,7 +156,10 @@ internal static class PeerMessages
 
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a method that this version does not know.</exception>
     public static RejoinOutcome FromWire(Wire.RejoinResponse answer) => new(
-        Known<RejoinMethod>(answer.Method), answer.KeptDirectory.Length > 0 ? answer.KeptDirectory : null);
+        Known<RejoinMethod>(answer.Method), answer.KeptDirectory.Length > 0 ? answer.KeptDirectory : null)
+    {
+        Source = answer.Source.Length > 0 ? answer.Source : null,
+    };
 
     private static T Known<T>(string name)
         where T : struct, Enum => Enum.TryParse<T>(name, out var value) && Enum.IsDefined(value)

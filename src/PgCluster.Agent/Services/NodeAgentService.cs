@@ -154,7 +154,7 @@ internal sealed class NodeAgentService(
         var outcome = await node.RejoinAsync(
             PeerMessages.FromWire(request.Operation), new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort),
             PeerMessages.FromWire(request), context.CancellationToken);
-        return new() { Method = outcome.Method.ToString(), KeptDirectory = outcome.KeptDirectory ?? "" };
+        return new() { Method = outcome.Method.ToString(), KeptDirectory = outcome.KeptDirectory ?? "", Source = outcome.Source ?? "" };
     }
 
     public override async Task<RestartServerResponse> RestartServer(RestartServerRequest request, ServerCallContext context)

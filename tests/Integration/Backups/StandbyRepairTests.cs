@@ -76,6 +76,7 @@ public sealed class StandbyRepairTests(BackupLab lab) : IClassFixture<BackupLab>
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal("1", await lab.AskAsync(lab.PortOf(first), "SELECT count(*) FROM after_tablespace"));
+        Assert.Contains($"base backup of {primary}", report.Steps.Single(step => step.Name == "clone").Detail, StringComparison.Ordinal);
         Assert.Contains($"Taking a base backup of {primary}, because the restored standby", ReadLogs(first), StringComparison.Ordinal);
 
         // The agent dies after it has put the backup in place. Its successor finds a standby that crashes.
