@@ -40,6 +40,11 @@ $tests = {
         $seen.Rows | Should -Be 101
     }
 
+    It 'give all members of a new etcd one token, which the lost etcd did not have' {
+        $seen.Tokens | Should -HaveCount 2
+        $seen.Tokens[0] | Should -Not -Be $seen.Tokens[1]
+    }
+
     It 'keep their data when they are uninstalled, unless it is to be deleted' {
         $seen.RemovalKills | Should -Contain stop
         $seen.Running | Should -BeNullOrEmpty

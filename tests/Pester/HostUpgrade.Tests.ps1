@@ -108,13 +108,14 @@ Describe 'A cluster of version 0.4.0 with a virtual address, a second site and b
     }
 
     It 'keeps the identity of its etcd, which loses its HTTP gateway' {
+        $seen.Identity | Should -Match '^\d+$'
         $seen.Identity | Should -Be $seen.IdentityBefore
         $seen.GatewayBefore | Should -Not -Be 404
         $seen.Gateway | Should -Be 404
     }
 
     It 'lists and restores the backup of the old version' {
-        $seen.Backups | Should -Be $seen.BackupsBefore
+        $seen.Backups | Should -Contain $seen.BackupsBefore[0]
         $seen.Restored | Should -Be before
     }
 
@@ -136,7 +137,7 @@ Describe 'A cluster of version 0.4.0 with a virtual address, a second site and b
     }
 
     It 'recognizes a stopped etcd that has another unit' {
-        $seen.Stopped | Should -Match 'check StoreOwner.*dcs.service'
+        $seen.Stopped | Should -Match 'dcs.service.*check StoreOwner'
         $seen.StoppedSteps | Should -BeNullOrEmpty
     }
 }

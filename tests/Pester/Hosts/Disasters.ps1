@@ -2,6 +2,8 @@
 
 function Get-Count([string] $Address) { psql -XAtc 'SELECT count(*) FROM orders' (Get-Uri $Address) }
 
+function Get-EtcdToken([string[]] $Names) { @($Names | ForEach-Object { ssh $_ 'grep _TOKEN= /etc/default/etcd' } | Select-Object -Unique) }
+
 function Get-Moment([string[]] $Sample) { $env:BED_KILLS -eq 'every' ? '.' : $Sample -join '|' }
 
 $ConfirmPreference = 'None'
@@ -10,6 +12,7 @@ bed boot pg01 pg02 pg03
 $null = New-PgCluster shop -Node pg01, pg02 -Witness pg03 -AllowFrom 10.0.0.0/24 -BackupRepository /mnt/backup/shop
 Install-Application
 psql -Xqc 'CREATE TABLE writes (writer text, id int); CREATE TABLE orders AS SELECT generate_series(1, 100) AS id' (Get-Uri 10.0.0.11)
+$seen.Tokens = @(Get-EtcdToken pg01, pg02, pg03)
 $seen.Voters = (Get-PgNodeHealth pg01).Votes.Observer | Sort-Object
 $seen.WitnessFiles = @(ssh pg03 ls /etc/pgcluster)
 $seen.Survived = Test-HostLoss (Get-Address (Get-PgCluster).Primary)
@@ -43,6 +46,7 @@ $seen.Occupied = "$(Get-ErrorOf ([scriptblock]::Create($create)))"
 $seen.WrongPassphrase = "$(Get-ErrorOf ([scriptblock]::Create("$create -FromBackup -PassphraseFile wrong")))"
 $seen.RestoreKills = Invoke-Interrupted "$create -FromBackup -PassphraseFile passphrase" (Get-Moment order0, restore)
 Copy-Item shop/tls/ca.pem application
+$seen.Tokens += Get-EtcdToken pg05, pg06, pg07
 $seen.Rows = Get-Count 10.0.0.16
 
 $seen.RemovalKills = Invoke-Interrupted 'Remove-PgCluster -ConfigFile shop/cluster.toml' (Get-Moment stop)
