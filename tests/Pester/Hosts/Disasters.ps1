@@ -33,7 +33,9 @@ $seen.Nodes = (Get-PgClusterNode).Name
 
 psql -Xqc 'INSERT INTO orders VALUES (101)' (Get-Uri 10.0.0.12)
 $segment = Invoke-AsPostgres 'SELECT pg_walfile_name(pg_switch_wal())'
-Wait-Until { Test-Path "$env:BED/backup/shop/archive/shop/*/*/$segment-*" } 'the archiver'
+
+# The name of pgBackRest's temporary file begins with the segment too.
+Wait-Until { Test-Path "$env:BED/backup/shop/archive/shop/*/*/$segment-*" -Exclude *.tmp } 'the archiver'
 bed wipe pg01 pg02 pg04
 Move-Item shop/backup.passphrase passphrase
 Get-PgClusterSession | Disconnect-PgCluster
