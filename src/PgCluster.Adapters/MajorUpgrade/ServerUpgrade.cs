@@ -28,7 +28,7 @@ internal sealed class ServerUpgrade(ServerInstance server, ServerSql db, Upgrade
     {
         using var next = server.WithVersion(to);
         await next.VerifyProgramsAsync(cancellationToken);
-        var survey = await _surveyor.ReadServerAsync(cancellationToken);
+        var survey = await _surveyor.ReadRestorableAsync(cancellationToken);
         _directory.Create(new(id, server.Major!.Value, to, UpgradeStages.Prepared));
         await PgUpgrade.InitializeAsync(next, survey, Data.Copy, _directory.NewWal, cancellationToken);
 

@@ -28,7 +28,7 @@ internal sealed class VersionTrials(ServerInstance server, ServerSql db, Upstrea
 
     public async Task<RehearsalResult> RehearseAsync(RehearsalOrder order, CancellationToken cancellationToken)
     {
-        var survey = await SurveyAsync(cancellationToken);
+        var survey = await new UpgradeSurveyor(server, db).ReadRestorableAsync(cancellationToken);
         var primary = await upstreams.LinkAsync(new(server.Options.NodeName, server.Options.Host, server.Options.Port), cancellationToken);
         var rehearsal = new Rehearsal(server, primary, survey, order);
         if (!await _idle.WaitAsync(TimeSpan.Zero, cancellationToken))

@@ -41,6 +41,13 @@ internal static class UpgradeDataChecks
         ];
     }
 
+    /// <summary>A rehearsal restores the same objects as a superuser, so this check stops it too.</summary>
+    public static PreflightCheck[] OwnerCode(UpgradeSurvey survey) => About(
+        survey.Databases.SelectMany(database => (database.OwnerCode ?? []).Select(call => $"{call} in {database.Name}")),
+        new("OwnerCode", CheckStatus.Failed, "pg_upgrade could run these calls as a superuser, but an ordinary role controls them",
+            "review each function, and make a superuser its owner (or the domain's) for the upgrade; or drop the objects that call it",
+            Reason.NotPermitted));
+
     /// <param name="available">The default version of each extension of the new programs.</param>
     public static ExtensionUpdate[] ExtensionUpdates(UpgradeSurvey survey, IReadOnlyDictionary<string, string>? available) =>
     [

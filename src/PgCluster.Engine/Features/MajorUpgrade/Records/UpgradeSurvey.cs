@@ -48,6 +48,9 @@ internal sealed record SurveyedDatabase(string Name, string? Error = null)
 
     public IReadOnlyList<string>? Libraries { get; init; }
 
+    /// <summary>The objects whose restoration would run an ordinary role's code, each with the function.</summary>
+    public IReadOnlyList<string>? OwnerCode { get; init; }
+
     /// <summary>Whether each subscription is enabled.</summary>
     public IReadOnlyDictionary<string, bool>? Subscriptions { get; init; }
 
