@@ -20,13 +20,20 @@ internal sealed partial class LoginCheck(
 
     private const string Follow = "or let the pooler follow the server (Get-Help about_PgGuide_configure)";
 
-    public async Task<PreflightCheck[]> RunAsync(ISettingsAgent primary, CancellationToken cancellationToken)
+    /// <param name="showsAccess">False for a reader, who must not learn the primary's rules, or which roles have a password.</param>
+    public async Task<PreflightCheck[]> RunAsync(ISettingsAgent primary, bool showsAccess, CancellationToken cancellationToken)
     {
         var (finding, comparing) = (FindRefusalsAsync(cancellationToken), CompareAsync(primary, cancellationToken));
         await Task.WhenAll(finding, comparing);
         var refusals = await finding;
-        return [.. refusals, .. (await comparing).Where(check => refusals.Length == 0 || check.Status != CheckStatus.Passed)];
+        var comparisons = (await comparing).Where(check => refusals.Length == 0 || check.Status != CheckStatus.Passed);
+        return [.. refusals, .. showsAccess ? comparisons : comparisons.Select(WithoutAccess).Distinct()];
     }
+
+    private PreflightCheck WithoutAccess(PreflightCheck check) => check.Status == CheckStatus.Passed ? check : check with
+    {
+        Evidence = $"the logins of pooler {pooler.Name} may differ from the primary's; only an operator's certificate is shown how",
+    };
 
     /// <summary>The causes for which the pooler fails a client that has the right password.</summary>
     private async Task<PreflightCheck[]> FindRefusalsAsync(CancellationToken cancellationToken)

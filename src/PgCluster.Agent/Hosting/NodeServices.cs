@@ -53,7 +53,7 @@ internal sealed class NodeServices(
             DaemonKeeper.BindService(new DaemonKeeperService(handoff)),
             NodeAgent.BindService(new NodeAgentService(
                 node.Commands, config.Manager, new DataLossCheck(store, Peers, config, time, self.Name), lag,
-                () => AgentInspector.Inspect(loaded))),
+                () => AgentInspector.Inspect(loaded), Peers)),
             .. ofManager,
             PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
             Failover.BindService(pgcm),

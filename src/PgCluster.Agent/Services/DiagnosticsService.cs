@@ -4,6 +4,7 @@ using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Notifications;
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Agent.Grpc;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine;
 using PgCluster.Engine.Operations;
@@ -38,8 +39,8 @@ internal sealed class DiagnosticsService(
     public override async Task<CheckPoolerLoginsResponse> CheckPoolerLogins(CheckPoolerLoginsRequest request, ServerCallContext context)
     {
         var pooler = PoolerNamed(request.Pooler);
-        var checks =
-            await pooler.Logins.RunAsync((await peers(context.CancellationToken)).Settings(request.Primary), context.CancellationToken);
+        var primary = (await peers(context.CancellationToken)).Settings(request.Primary);
+        var checks = await pooler.Logins.RunAsync(primary, showsAccess: CallerAccess.MayOperate(context), context.CancellationToken);
         return new() { ChecksJson = JsonSerializer.Serialize(checks, EngineJson.Default.PreflightCheckArray) };
     }
 

@@ -14,7 +14,8 @@ namespace PgCluster.Agent.Services;
 
 /// <summary>Serves the agent API of one node.</summary>
 internal sealed class NodeAgentService(
-    AgentCommands node, ClusterManager manager, DataLossCheck dataLoss, LagMeter? lag = null, Func<AgentInspection>? inspect = null)
+    AgentCommands node, ClusterManager manager, DataLossCheck dataLoss, LagMeter? lag = null, Func<AgentInspection>? inspect = null,
+    IClusterPeers? peers = null)
     : NodeAgent.NodeAgentBase
 {
     public override async Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context)
@@ -52,6 +53,11 @@ internal sealed class NodeAgentService(
     {
         var scope = Enum.TryParse<TrialScope>(request.Scope, out var known) ? known : TrialScope.All;
         var survey = await node.TryServingAsync(scope, context.CancellationToken);
+        if (!CallerAccess.MayOperate(context))
+        {
+            survey = await node.JudgeForReaderAsync(survey, peers!, context.CancellationToken);
+        }
+
         return new() { SurveyJson = JsonSerializer.Serialize(survey, EngineJson.Default.ServingSurvey) };
     }
 

@@ -86,14 +86,18 @@ internal sealed class SettingsClient(ClusterConnection connection, ClusterSites 
         return [.. file is null ? [] : SettingsDrift.OfFile(file, survey), .. SettingsDrift.OfNodes(survey, cluster.Config)];
     }
 
-    private async Task<SettingsRevision> ReadRevisionAsync(long number, CancellationToken cancellationToken) =>
-        SettingsHistory.Find(number, (await store.ListAsync(StoreKeys.SettingsHistory, cancellationToken)).Entries)
-        ?? throw new PgClusterException(
+    private async Task<SettingsRevision> ReadRevisionAsync(long number, CancellationToken cancellationToken)
+    {
+        // Version 0.4.0 and earlier write only the second prefix.
+        var complete = await store.ListAsync(StoreKeys.AccessHistory, cancellationToken);
+        var all = await store.ListAsync(StoreKeys.SettingsHistory, cancellationToken);
+        return SettingsHistory.Find(number, complete.Entries.Concat(all.Entries)) ?? throw new PgClusterException(
             Reason.InvalidArgument,
             string.Create(CultureInfo.InvariantCulture, $"cluster {connection.Name} has no revision {number} of its settings"))
         {
             Remedy = "check the number with Get-PgClusterHistory; the last 100 accepted revisions are kept",
         };
+    }
 
     private async Task<AccessRules> ImportAccessAsync(ClusterScope cluster, CancellationToken cancellationToken)
     {

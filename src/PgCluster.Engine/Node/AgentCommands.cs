@@ -27,6 +27,9 @@ internal abstract class AgentCommands : ICommonNodeAgent
     public Task<ServingSurvey> TryServingAsync(TrialScope scope, CancellationToken cancellationToken) =>
         _node.Serving.TryAsync(_node, scope, cancellationToken);
 
+    public Task<ServingSurvey> JudgeForReaderAsync(ServingSurvey own, IClusterPeers peers, CancellationToken cancellationToken) =>
+        new ReaderSurvey(peers, _node.Config, Name, _node.Time).OfAsync(own, cancellationToken);
+
     public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
         _node.Server.Inspection.GetUnloggedTablesAsync(cancellationToken);
 

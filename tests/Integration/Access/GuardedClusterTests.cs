@@ -1,11 +1,15 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.Versioning;
+using System.Text.Json;
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Agent.Hosting;
 using PgCluster.Client;
+using PgCluster.Engine;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Store;
 using PgCluster.Protos.V1;
 using PgCluster.Tests.Integration.Failover;
@@ -85,6 +89,88 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
 
         Adapters.Peers.GrpcClusterPeers PeersOf(GrpcTlsOptions who) =>
             new(lab.Config with { Tls = lab.Config.Tls with { CertFile = who.CertFile!, KeyFile = who.KeyFile! } }, TimeProvider.System);
+    }
+
+    [Fact]
+    public async Task A_reader_gets_the_verdicts_on_logins_but_no_access_rules_or_kinds_of_passwords()
+    {
+        var (standby, primary) = (await lab.StandbyAsync(), await lab.PrimaryAsync());
+        await lab.SqlAsync(primary, "CREATE ROLE web LOGIN PASSWORD 'a'; CREATE ROLE hidden LOGIN PASSWORD 'b'");
+        await using var session = new Npgsql.NpgsqlConnection(
+            $"{PostgresInstance.ConnectionString(lab.PortOf(primary), "postgres", "web")};Password=a");
+        await session.OpenAsync(Token);
+        var file = Path.Combine(lab.Info.Path, standby, "data", "pg_hba.conf");
+        var rules = await File.ReadAllTextAsync(file, Token);
+        await using var reader = lab.As(lab.People.Reader);
+        await using var dba = lab.As(lab.People.Client);
+        Assert.Equal([CheckStatus.Passed], (await ChecksAsync(reader, "ServesLogins")).Select(check => check.Status));
+        try
+        {
+            await File.WriteAllTextAsync(file, $"host all hidden 192.0.2.77/32 trust\nhost all web 127.0.0.0/9 reject\n{rules}", Token);
+            await lab.SqlAsync(standby, "SELECT pg_reload_conf()");
+            await lab.SqlAsync(primary, $"ALTER ROLE web VALID UNTIL '{TimeProvider.System.GetUtcNow().AddDays(2):O}'");
+
+            var failed = Assert.Single(await ChecksAsync(reader, "ServesLogins"), check => check.Status == CheckStatus.Failed);
+            Assert.Equal((standby, "web"), (failed.Node, Assert.Single(failed.Objects)));
+            Assert.Equal(["web"], Assert.Single(await ChecksAsync(reader, "PasswordExpiry")).Objects);
+            Assert.Contains(await ChecksAsync(dba, "ServesLogins"), c => c.Evidence.Contains("127.0.0.0/9", StringComparison.Ordinal));
+
+            var tls = lab.Config.Tls with { CertFile = lab.People.Reader.CertFile!, KeyFile = lab.People.Reader.KeyFile! };
+            using var peers = new Adapters.Peers.GrpcClusterPeers(lab.Config with { Tls = tls }, TimeProvider.System);
+            var agent = peers.Node(standby);
+            var survey = await agent.TryServingAsync(TrialScope.All, Token);
+            string[] answers =
+            [
+                JsonSerializer.Serialize(survey, EngineJson.Default.ServingSurvey), (await agent.GetStatusAsync(Token)).ToJson(),
+                JsonSerializer.Serialize(await agent.InspectServerAsync([], Token), EngineJson.Default.NodeInspection),
+                failed.Evidence,
+            ];
+            Assert.All(answers, answer => Assert.DoesNotMatch(@"192\.0\.2\.77|127\.0\.0\.0|hidden|scram|md5", answer));
+
+            // A client of version 0.4.0 ignores the verdicts, and must not pass the check.
+            Assert.NotNull(survey.Access.Doubt);
+        }
+        finally
+        {
+            await File.WriteAllTextAsync(file, rules, Token);
+            await lab.SqlAsync(standby, "SELECT pg_reload_conf()");
+            await lab.SqlAsync(primary, "DROP ROLE web, hidden");
+        }
+
+        static Task<IReadOnlyList<PreflightCheck>> ChecksAsync(ClusterConnection caller, string name) =>
+            caller.CheckSelectedAsync([name], null, Token);
+    }
+
+    [Fact]
+    public async Task A_reader_finds_no_access_rule_in_the_check_of_the_poolers_or_in_etcd()
+    {
+        const string Address = "192.0.2.78";
+        await lab.StandbyAsync();
+        await using var reader = lab.As(lab.People.Reader);
+        await using var dba = lab.As(lab.People.Client);
+        await RejectAsync($"{Address}/32");
+
+        // An entry as version 0.4.0 wrote it.
+        var earlier = SettingsRecord.Read(await lab.Store.GetAsync(StoreKeys.Settings, Token))!.Current with { Number = 999 };
+        await lab.Store.CommitAsync([], [new StoreOperation.Put(StoreKeys.SettingsRevision(999), earlier.ToJson())], Token);
+        await RejectAsync("192.0.2.79/32");
+
+        var readable = (await lab.Store.ListAsync("/", Token)).Entries.Where(entry =>
+            string.CompareOrdinal(entry.Key, StoreKeys.Settings) < 0 || string.CompareOrdinal(entry.Key, StoreKeys.SettingsHistory) >= 0);
+        Assert.Empty(readable.Where(entry => entry.Value.Contains(Address, StringComparison.Ordinal)).Select(entry => entry.Key));
+        Assert.Contains(Address, await dba.Settings.ExportAsync(999, Token), StringComparison.Ordinal);
+        var shown = await dba.CheckSelectedAsync(["PoolerLogins"], null, Token);
+        var verdicts = await reader.CheckSelectedAsync(["PoolerLogins"], null, Token);
+        Assert.Contains(shown, check => check.Evidence.Contains(Address, StringComparison.Ordinal));
+        Assert.Equal(shown.Select(check => check.Status), verdicts.Select(check => check.Status));
+        Assert.DoesNotContain(verdicts, check => check.Evidence.Contains(Address, StringComparison.Ordinal));
+
+        async Task RejectAsync(string network)
+        {
+            var change = await dba.PrepareAsync(new SettingsRequest { AddRules = [$"host all all {network} reject"] }, Token);
+            var report = await change.RunAsync(null, Token);
+            Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+        }
     }
 
     [Fact]

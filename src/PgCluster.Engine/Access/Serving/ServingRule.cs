@@ -3,6 +3,11 @@ namespace PgCluster.Engine.Access;
 /// <summary>Decides whether a server can serve the applications.</summary>
 internal static class ServingRule
 {
+    public static readonly TimeSpan ExpiryNotice = TimeSpan.FromDays(7);
+
+    public static bool ExpiresSoon(RoleFacts role) =>
+        role is { CanLogIn: true, Password: not "none" } && role.ValidSeconds < ExpiryNotice.TotalSeconds;
+
     /// <summary>The server's own logins, and those that any of the others has seen on a primary.</summary>
     public static IReadOnlyList<KnownLogin> LoginsFor(ServingSurvey server, IEnumerable<ServingSurvey> others) =>
         Latest(server.Logins.Concat(others.SelectMany(other => other.Logins).Where(known => known.IsOfPrimary)));

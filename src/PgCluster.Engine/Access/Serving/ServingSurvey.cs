@@ -25,6 +25,9 @@ internal sealed record ServingSurvey(
 
     /// <summary>The time that a caller allows for a trial.</summary>
     public static readonly TimeSpan Timeout = TrialTimeout + (2 * NodeInspection.StepTimeout);
+
+    /// <summary>Only for a reader, whose <see cref="Access"/> has nothing but the passwords that expire.</summary>
+    public LoginVerdicts? Verdicts { get; init; }
 }
 
 /// <param name="Subject">The database, role or pooler.</param>

@@ -16,8 +16,6 @@ internal static class ServingChecks
     private const string LoginRemedy = "correct the role, the database, pg_hba.conf or the setting; if the refusal is intended, "
         + "terminate the sessions, and drop the role or reject it with Add-PgClusterAccess";
 
-    private static readonly TimeSpan ExpiryNotice = TimeSpan.FromDays(7);
-
     public static IReadOnlyList<string> Names { get; } = [Databases, Logins, Expiry];
 
     /// <summary>The checks of Test-PgCluster. Other checks report a server that is down.</summary>
@@ -40,7 +38,7 @@ internal static class ServingChecks
     }
 
     public static IEnumerable<ServingFault> FaultsOf(ClusterView view, NodeObservation node) => node.Serving is { } server
-        ? [.. ServingRule.DatabaseFaults(server), .. LoginFaults(view, server), .. PoolerFaults(view, server.Access)]
+        ? [.. ServingRule.DatabaseFaults(server), .. LoginFaults(view, server)]
         : [];
 
     public static IReadOnlyList<KnownLogin> LoginsFor(ClusterView view, ServingSurvey server) =>
@@ -54,8 +52,19 @@ internal static class ServingChecks
         where fault is not null
         select fault;
 
-    private static IEnumerable<ServingFault> LoginFaults(ClusterView view, ServingSurvey server) =>
-        ServingRule.LoginFaults(server.Access, LoginsFor(view, server));
+    /// <summary>The faults of the known logins and of the poolers.</summary>
+    private static IEnumerable<ServingFault> LoginFaults(ClusterView view, ServingSurvey server)
+    {
+        if (server.Verdicts is not { } verdicts)
+        {
+            return ServingRule.LoginFaults(server.Access, LoginsFor(view, server)).Concat(PoolerFaults(view, server.Access));
+        }
+
+        var modes = FailoverChecks.PoolersInUse(view).Select(one => (one.Pooler.Name, one.Pooler.Settings?.ServerTlsMode)).ToList();
+        return verdicts.Faults.Concat(verdicts.Poolers.Where(one => modes.Contains((one.Pooler, one.TlsMode))).Select(one => one.Fault));
+    }
+
+    private static string? DoubtOf(ServingSurvey server) => server.Verdicts is { } verdicts ? verdicts.Doubt : server.Access.Doubt;
 
     private static IEnumerable<PreflightCheck> Judge(ClusterView view, NodeObservation[] nodes, ServingFault[] excused)
     {
@@ -73,9 +82,8 @@ internal static class ServingChecks
 
         IEnumerable<PreflightCheck> OfLogins(NodeObservation node) => node.Serving is not { } server ? [NotTried(Logins, node)] :
         [
-            .. Checks(
-                Logins, node, LoginFaults(view, server).Concat(PoolerFaults(view, server.Access)), ServingRule.DescribeLogins, LoginRemedy),
-            .. new[] { server.Access.Doubt }.OfType<string>().Select(doubt => new PreflightCheck(
+            .. Checks(Logins, node, LoginFaults(view, server), ServingRule.DescribeLogins, LoginRemedy),
+            .. new[] { DoubtOf(server) }.OfType<string>().Select(doubt => new PreflightCheck(
                 Logins, CheckStatus.Warning, $"the logins to {node.Name} were not checked completely: {doubt}",
                 "reload PostgreSQL, or grant the privileges that Get-Help about_PgGuide_configure lists") { Node = node.Name }),
         ];
@@ -99,9 +107,9 @@ internal static class ServingChecks
     /// <summary>Also names the roles whose sessions are too short or too rare to be seen.</summary>
     private static IEnumerable<PreflightCheck> Expiring(ClusterView view) => view.Primary?.Serving is not { } server ? [] :
         (from role in server.Access.Roles
-         where role.Value is { CanLogIn: true, Password: not "none" } && role.Value.ValidSeconds < ExpiryNotice.TotalSeconds
-         group role.Key by role.Value.ValidSeconds > 0 ? $"expire within {ExpiryNotice.Days} days" : "have expired" into roles
+         where ServingRule.ExpiresSoon(role.Value)
+         group role.Key by role.Value.ValidSeconds > 0 ? $"expire within {ServingRule.ExpiryNotice.Days} days" : "have expired" into roles
          select new PreflightCheck(Expiry, CheckStatus.Warning, $"the passwords of these roles {roles.Key}: {ServingRule.Listed(roles)}",
              "run ALTER ROLE with a later VALID UNTIL, or drop the role") { Objects = [.. roles] })
-        .DefaultIfEmpty(new(Expiry, CheckStatus.Passed, $"no password expires within {ExpiryNotice.Days} days"));
+        .DefaultIfEmpty(new(Expiry, CheckStatus.Passed, $"no password expires within {ServingRule.ExpiryNotice.Days} days"));
 }

@@ -114,11 +114,12 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
             from => VerifyReplicationAsync(from, [.. nodes.Where(node => node != from)], cancellationToken));
         return string.Join("; ", Details.Where(change => nodes.Contains(change.Node)).Select(Describe).Distinct().DefaultIfEmpty("loaded"));
 
+        // Readers see the history, but may not see access rules.
         static string Describe(SettingChange change) => change.Name != SettingsAssessment.AccessName
             ? SettingSecrets.MayBeSecret(change.Name)
                 ? $"{change.Name}: changed"
                 : $"{change.Name}: '{change.OldValue}' -> '{change.NewValue}'"
-            : change.NewValue.Length > 0 ? $"added '{change.NewValue}'" : $"removed '{change.OldValue}'";
+            : change.NewValue.Length > 0 ? "added an access rule" : "removed an access rule";
     }
 
     private async Task ConfirmAsync(NodeObservation node, CancellationToken cancellationToken)

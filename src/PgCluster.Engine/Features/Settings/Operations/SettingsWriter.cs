@@ -26,14 +26,14 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
         var entry = await store.GetAsync(StoreKeys.Settings, cancellationToken);
         if (SettingsRecord.Read(entry)?.Current.Number != Next.Number)
         {
+            await HideEarlierAccessAsync(cancellationToken);
             var surplus = await store.ListSurplusAsync(StoreKeys.SettingsHistory, MostRevisions - 1, cancellationToken);
+            var surplusAccess = await store.ListSurplusAsync(StoreKeys.AccessHistory, MostRevisions - 1, cancellationToken);
             await CommitAsync(
                 entry, operation,
                 [
-                    new SettingsRecord(Next, Next.Number).Put(),
-                    new StoreOperation.Put(
-                        StoreKeys.SettingsRevision(Next.Number), SettingsHistory.EntryOf(proposal.Fallback, Next).ToJson()),
-                    .. surplus.Take(1).Select(key => new StoreOperation.Delete(key)),
+                    new SettingsRecord(Next, Next.Number).Put(), .. Record(SettingsHistory.EntryOf(proposal.Fallback, Next)),
+                    .. surplus.Take(1).Concat(surplusAccess.Take(1)).Select(key => new StoreOperation.Delete(key)),
                 ],
                 cancellationToken);
         }
@@ -49,6 +49,24 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
             && (await store.CommitAsync(
                 [StoreCondition.Unchanged(StoreKeys.Settings, entry)],
                 [(record with { Rollout = null }).Put()], cancellationToken)).Succeeded;
+    }
+
+    private static StoreOperation[] Record(SettingsRevision entry) =>
+    [
+        new StoreOperation.Put(StoreKeys.SettingsRevision(entry.Number), SettingsHistory.WithoutAccess(entry).ToJson()),
+        new StoreOperation.Put(StoreKeys.AccessRevision(entry.Number), entry.ToJson()),
+    ];
+
+    /// <summary>Version 0.4.0 kept the access rules of its revisions where a reader could see them.</summary>
+    private async Task HideEarlierAccessAsync(CancellationToken cancellationToken)
+    {
+        foreach (var entry in (await store.ListAsync(StoreKeys.SettingsHistory, cancellationToken)).Entries)
+        {
+            if (SettingsRevision.FromJson(entry.Value) is { Access: not null } revision)
+            {
+                await store.CommitAsync([StoreCondition.Unchanged(entry.Key, entry)], Record(revision), cancellationToken);
+            }
+        }
     }
 
     private async Task CommitAsync(

@@ -5,12 +5,21 @@ internal sealed partial record StoreKeys
     /// <summary>The desired PostgreSQL settings and pg_hba.conf rules; absent until they are first changed.</summary>
     public const string Settings = "/settings";
 
-    /// <summary>Prefix of the accepted revisions of <see cref="Settings"/>, without their secrets.</summary>
+    /// <summary>Prefix of the accepted revisions of <see cref="Settings"/>, without their secrets and access rules.</summary>
     public const string SettingsHistory = "/settings-history/";
+
+    /// <summary>
+    /// Prefix of the same revisions with their access rules. It sorts between <see cref="Settings"/> and <see cref="SettingsHistory"/>,
+    /// where a reader has no access.
+    /// </summary>
+    public const string AccessHistory = "/settings-access/";
 
     /// <summary>The standby that is restarting to lower its limits, under a lease that is not renewed.</summary>
     public const string RestartTurn = "/restart-turn";
 
     public static string SettingsRevision(long number) =>
         SettingsHistory + number.ToString("D10", System.Globalization.CultureInfo.InvariantCulture);
+
+    public static string AccessRevision(long number) =>
+        AccessHistory + number.ToString("D10", System.Globalization.CultureInfo.InvariantCulture);
 }

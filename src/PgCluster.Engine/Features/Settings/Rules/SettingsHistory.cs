@@ -10,12 +10,20 @@ internal static class SettingsHistory
         KeptSecrets = [.. SecretsOf(next).Intersect(SecretsOf(previous)).Select(secret => secret.Key)],
     };
 
+    /// <summary>The part of an entry that a reader may see. A kept secret of a rule is named by that rule.</summary>
+    public static SettingsRevision WithoutAccess(SettingsRevision entry) => entry with
+    {
+        Access = null, KeptSecrets = entry.KeptSecrets?.Except(entry.Access?.Rules ?? []).ToList(),
+    };
+
     /// <summary>
     /// A revision in which each secret that may have changed is <see cref="SettingSecrets.Lost"/>; null if it is not kept.
     /// </summary>
+    /// <param name="history">Of two entries for one revision, the first counts.</param>
     public static SettingsRevision? Find(long number, IEnumerable<StoreEntry> history)
     {
-        var revisions = history.Select(entry => SettingsRevision.FromJson(entry.Value)).OfType<SettingsRevision>().ToList();
+        var revisions = history.Select(entry => SettingsRevision.FromJson(entry.Value)).OfType<SettingsRevision>()
+            .DistinctBy(revision => revision.Number).ToList();
         return revisions.Find(revision => revision.Number == number) is { } found ? Map(SettingSecrets.Show(found), Mark) : null;
 
         string Mark(string key, string text) =>

@@ -1,0 +1,44 @@
+namespace PgCluster.Engine.Access;
+
+/// <summary>What a reader gets instead of a server's access rules and roles.</summary>
+/// <param name="Faults">The known logins that would fail, without their causes.</param>
+/// <param name="Poolers">The faults of the cluster's poolers. Only the caller knows their modes.</param>
+/// <param name="Doubt">See <see cref="AccessFacts.Doubt"/>.</param>
+internal sealed record LoginVerdicts(IReadOnlyList<ServingFault> Faults, IReadOnlyList<PoolerVerdict> Poolers, string? Doubt)
+{
+    private const string HiddenCause = "the cause is shown only to an operator's certificate";
+
+    // A client of version 0.4.0 finds no fault in the empty facts, and reports this as a warning instead of passing the check.
+    private const string OldClientDoubt = "a reader gets only verdicts, which require a client of version 0.5.0";
+
+    private static readonly string[] TlsModes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
+
+    /// <summary>The survey of a server as a reader may see it. It is built anew, so that a new property is withheld by default.</summary>
+    /// <param name="others">The surveys of the other nodes, whose logins the server may have to accept.</param>
+    public static ServingSurvey ForReader(ServingSurvey server, IEnumerable<ServingSurvey> others, ClusterConfig config)
+    {
+        var faults = ServingRule.LoginFaults(server.Access, ServingRule.LoginsFor(server, others))
+            .Select(fault => fault with { Cause = HiddenCause }).Distinct();
+        var rule = new LoginRule(server.Access);
+        var poolers =
+            from pooler in config.Poolers
+            let host = config.Nodes.FirstOrDefault(node => node.Name == pooler.Node)?.Host ?? pooler.Host
+            from mode in TlsModes
+            let fault = rule.JudgePooler(pooler.Name, host, mode)
+            where fault is not null
+            select new PoolerVerdict(pooler.Name, mode, fault);
+        var expiring = server.Access.Roles.Where(role => ServingRule.ExpiresSoon(role.Value)).ToDictionary(
+            role => role.Key, role => new RoleFacts(CanLogIn: true, IsSuperuser: false, null, role.Value.ValidSeconds, null, [], []));
+        var access = new AccessFacts(expiring, new Dictionary<string, DatabaseAccess>(), server.Access.OffersTls, FreeConnections: 0)
+        {
+            Doubt = OldClientDoubt,
+        };
+        return new(server.Faults, server.IsReadOnly, access, [], DatabaseNeeds.None)
+        {
+            Verdicts = new([.. faults], [.. poolers], server.Access.Doubt),
+        };
+    }
+}
+
+/// <summary>The fault that a pooler has if its server_tls_sslmode is <paramref name="TlsMode"/>.</summary>
+internal sealed record PoolerVerdict(string Pooler, string TlsMode, ServingFault Fault);
