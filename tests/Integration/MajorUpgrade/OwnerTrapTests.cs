@@ -2,6 +2,7 @@ using Npgsql;
 using PgCluster.Tests.Integration.Backups;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Switchover;
 
 namespace PgCluster.Tests.Integration.MajorUpgrade;
 
@@ -29,6 +30,7 @@ public sealed class OwnerTrapTests
     [Fact]
     public async Task No_trap_of_a_database_owner_runs_with_more_privileges_than_its_own()
     {
+        await StepAsync("a database move and its rollback", MoveAsync);
         await StepAsync("the search for lost writes, and their script", RepeatLostWritesAsync);
         await using var lab = await MajorLab.StartAsync(nodes: 2);
         await StepAsync("the setup", () => SetTrapsAsync(lab));
@@ -52,6 +54,34 @@ public sealed class OwnerTrapTests
         finally
         {
             _traps.AssertNoneFired(name);
+        }
+    }
+
+    /// <summary>The plan of a move refuses to copy a schema with the traps of <see cref="TrapKinds.Definitions"/>.</summary>
+    private async Task MoveAsync()
+    {
+        await using var servers = new PublishingServers();
+        await servers.InitializeAsync();
+        await servers.Source.ExecuteAsync($"CREATE ROLE {Owner} LOGIN");
+        await servers.Target.ExecuteAsync($"CREATE ROLE {Owner} LOGIN");
+        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, "SELECT", like: $"OWNER {Owner}");
+        await using (var owner = await OpenAsync(servers.Source.Port, move.Name))
+        {
+            await _traps.SetAsync(owner, TrapKinds.All & ~TrapKinds.Definitions);
+        }
+
+        await move.SucceedAsync(before: "catchup", meanwhile: () => WriteAsync(servers.Source));
+        await move.SucceedAsync(rollback: true, before: "fence", meanwhile: () => WriteAsync(servers.Target));
+        await move.CompleteAsync();
+
+        // The test's own comparison of the dumps runs as a careless superuser.
+        await servers.Source.ExecuteAsync($"ALTER DATABASE {move.Name} RESET ALL");
+        await servers.Target.ExecuteAsync($"ALTER DATABASE {move.Name} RESET ALL");
+
+        async Task WriteAsync(PostgresInstance server)
+        {
+            await using var owner = await OpenAsync(server.Port, move.Name);
+            await OwnerTraps.RunAsync(owner, OwnerTraps.WriteSql);
         }
     }
 
