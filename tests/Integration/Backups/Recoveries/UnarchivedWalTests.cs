@@ -75,6 +75,29 @@ public sealed class UnarchivedWalTests
 
     [Fact]
     [Trait("Run", "soak")]
+    public async Task A_time_before_a_failover_has_the_commits_that_it_lost()
+    {
+        await using var lab = await StartWithOrdersAsync(2);
+        await Poll.UntilAsync("a failover is possible", async () => await lab.FailedAsync("") == "", Patience);
+        await lab.NowAsync();
+        Assert.Single(ProcessTree.ChildrenTitled(lab.Postmaster("pg01").Pid, "walsender")).Signal(UnixSignal.Stop);
+        await lab.WriteAsync("SET synchronous_commit = local; INSERT INTO orders VALUES (2)");
+        var before = await lab.WriteAsync("SELECT clock_timestamp()::text");
+        var segment = await lab.WriteAsync("SELECT pg_walfile_name(pg_switch_wal())");
+        await Poll.UntilAsync($"{segment} is archived", async () => (await lab.Files.FindAsync(segment + "-")).Any());
+
+        // The standby would otherwise fetch the commit from the archive before its promotion.
+        await lab.Files.WithoutAsync((await lab.Files.FindAsync(segment + "-"))[0], lab.LosePrimaryAsync);
+        await lab.StartAgainAsync("agent-pg01");
+        await lab.WaitUntilLedAndSoundAsync();
+        var after = await lab.NowAsync();
+
+        Assert.Equal("2", await lab.AskAtAsync(To(before), Count));
+        Assert.Equal("1", await lab.AskAtAsync(To(after), Count));
+    }
+
+    [Fact]
+    [Trait("Run", "soak")]
     public async Task A_failover_warns_of_a_side_server_which_then_cannot_replace_the_cluster()
     {
         await using var lab = await StartWithOrdersAsync(2);
