@@ -24,17 +24,25 @@ internal static class ApplyRole
             OR EXISTS (SELECT FROM unnest(privileges) AS p WHERE NOT has_table_privilege(r.oid, pg_class.oid, p))));
         """;
 
+    // A role's own setting overrides that of the database, which its owner controls. The connection limit applies to clients, and not to
+    // workers.
+    private const string NewRole = """
+        CREATE ROLE @name LOGIN CONNECTION LIMIT 0;
+        ALTER ROLE @name SET role = none;
+        COMMENT ON ROLE @name IS 'Applies the changes of a PgCluster database move, and is dropped with its subscription';
+        """;
+
     // Otherwise a new role gets what it lacks. It becomes a member of the owner only if there is just one, so that no owner's code can act
-    // as another owner. The connection limit applies to clients, and not to workers.
-    private const string CreateRole = """
+    // as another owner.
+    private const string CreateRole = $"""
         worker := '@name';
         IF to_regrole('@name') IS NULL THEN
-          CREATE ROLE @name LOGIN CONNECTION LIMIT 0;
-          COMMENT ON ROLE @name IS 'Applies the changes of a PgCluster database move, and is dropped with its subscription';
+          {NewRole}
           IF cardinality(owners) = 1 THEN
             EXECUTE format('GRANT %s TO @name', owners[1]::regrole);
           END IF;
         END IF;
+        ALTER ROLE @name NOSUPERUSER;
         IF EXISTS (SELECT FROM pg_class
           WHERE oid = ANY (tables) AND relrowsecurity AND (relforcerowsecurity OR NOT pg_has_role(worker, relowner, 'USAGE'))) THEN
           ALTER ROLE @name BYPASSRLS;
@@ -102,6 +110,18 @@ internal static class ApplyRole
         END
         """;
 
+    // From PostgreSQL 16 on, a superuser's worker confines the code of a table to the table's owner. With ALTER DATABASE SET role, the
+    // worker would start as that owner and skip the confinement, so that the code could reset the role.
+    private const string Shield = $"""
+        BEGIN
+          IF {CodeOwner.AnyInDatabase} AND to_regrole('@name') IS NULL THEN
+            {NewRole}
+            ALTER ROLE @name SUPERUSER;
+            ALTER SUBSCRIPTION @name OWNER TO @name;
+          END IF;
+        END
+        """;
+
     private const string Drop = $"""
         BEGIN
           DROP FUNCTION IF EXISTS {GuardFunction} CASCADE;
@@ -159,6 +179,9 @@ internal static class ApplyRole
             .Replace("@tables", Sql.TextArray(tables), StringComparison.Ordinal);
         return $"DO {TableName.Literal(code)}";
     }
+
+    /// <summary>Replaces <see cref="Assignment"/> for a superuser's subscription that applies as the owner of each table.</summary>
+    internal static string Shielding(string name) => $"DO {TableName.Literal(Shield.Replace("@name", name, StringComparison.Ordinal))}";
 
     /// <summary>A statement that drops the role of a subscription that no longer exists, if it had one.</summary>
     internal static string Removal(string name) => $"DO {TableName.Literal(Drop.Replace("@name", name, StringComparison.Ordinal))}";

@@ -131,7 +131,12 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         var asOwner = appliesAsItsOwner && connection.PostgreSqlVersion.Major >= 16;
 
         // In the same transaction, so that no worker starts as the superuser.
-        var demotion = appliesAsItsOwner && Sql.IsSuperuser(connection) ? ApplyRole.Assignment(name, names) : "";
+        var demotion = "";
+        if (Sql.IsSuperuser(connection))
+        {
+            demotion = appliesAsItsOwner ? ApplyRole.Assignment(name, names) : ApplyRole.Shielding(name);
+        }
+
         if (await HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
         {
             var option = asOwner ? $"ALTER SUBSCRIPTION {Quoted} SET (run_as_owner = true);" : "";
