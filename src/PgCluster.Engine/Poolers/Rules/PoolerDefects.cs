@@ -87,7 +87,7 @@ internal sealed class PoolerDefects(string pooler, PoolerSetup running, string r
     }
 
     private bool OffersScramToAll() => HbaFile.Lines(rules).Select(line => HbaFile.Split(line.Text).Fields)
-        .Any(fields => fields is [_, _, var users, ..] && HbaFile.Items(users).Contains("all") && fields[3..].Contains(Scram));
+        .Any(fields => fields is [_, _, var users, ..] && HbaFile.Items(users).Contains("all") && fields.Skip(3).Contains(Scram));
 
     /// <summary>PgBouncer searches the list for the empty name until it finds an empty item. Listing "options" does not end that.</summary>
     private bool IgnoresEmptyName() => running.Setting("ignore_startup_parameters").Split(',', ' ', '\t').Contains("");

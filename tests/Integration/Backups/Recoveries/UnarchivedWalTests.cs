@@ -84,7 +84,7 @@ public sealed class UnarchivedWalTests
         await lab.WriteAsync("SET synchronous_commit = local; INSERT INTO orders VALUES (2)");
         var before = await lab.WriteAsync("SELECT clock_timestamp()::text");
         var segment = await lab.WriteAsync("SELECT pg_walfile_name(pg_switch_wal())");
-        await Poll.UntilAsync($"{segment} is archived", async () => (await lab.Files.FindAsync(segment + "-")).Any());
+        await Poll.UntilAsync($"{segment} is archived", async () => (await lab.Files.FindAsync(segment + "-")).Length > 0);
 
         // The standby would otherwise fetch the commit from the archive before its promotion.
         await lab.Files.WithoutAsync((await lab.Files.FindAsync(segment + "-"))[0], lab.LosePrimaryAsync);
