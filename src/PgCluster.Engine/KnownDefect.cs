@@ -39,28 +39,28 @@ internal sealed record KnownDefect(string Program, string Effect, string Handlin
 
     public static KnownDefect PoolerEmptyPassword { get; } = new(
         "PgBouncer", "admits a role that was removed from its user list, with an empty password",
-        "The generated rules offer SCRAM only to listed roles. Otherwise, `PoolerDefects` warns.", ("1.0", "1.26.2"))
+        "The generated rules offer SCRAM only to listed roles.", ("1.0", "1.26.2"))
     {
         Advisories = ["CVE-2026-145680"],
     };
 
     public static KnownDefect PoolerAuthQuery { get; } = new(
-        "PgBouncer", "admits roles without a valid password if it queries the server for passwords",
-        "The generated settings have no `auth_user`. Otherwise, `PoolerDefects` warns.", ("1.6", "1.26.2"))
+        "PgBouncer", "admits roles without a valid password if `auth_user` is set",
+        "No `auth_user` is generated.", ("1.6", "1.26.2"))
     {
         Advisories = ["CVE-2026-145678"],
     };
 
     public static KnownDefect PoolerEmptyOption { get; } = new(
         "PgBouncer", "hangs if a client sends an option without a name",
-        "The generated `ignore_startup_parameters` ends with a comma. Otherwise, `PoolerDefects` warns.", ("1.20", "1.26.1"))
+        "The generated `ignore_startup_parameters` ends with a comma.", ("1.20", "1.26.1"))
     {
         Advisories = ["CVE-2026-107349"],
     };
 
     public static KnownDefect PoolerLongName { get; } = new(
         "PgBouncer", "can crash when it logs a long user name",
-        "The generated settings turn off `log_connections`. Otherwise, `PoolerDefects` warns.", ("1.23", "1.26.2"))
+        "The generated settings turn off `log_connections`.", ("1.23", "1.26.2"))
     {
         Advisories = ["CVE-2026-145687"],
     };
@@ -87,13 +87,12 @@ internal sealed record KnownDefect(string Program, string Effect, string Handlin
         new("etcd", "can keep its lost members when `Repair-PgCluster` rebuilds it, so that the command times out",
             "Upgrade etcd, and repeat the command.", ("3.5", "3.5.22")),
         new("etcd", "can ruin the member from which `Repair-PgCluster` rebuilds it",
-            "The command first copies the member's directory, with the suffix `.before-TIME`.", ("3.6", "3.6.17")),
+            "The command first copies the member's directory.", ("3.6", "3.6.17")),
         PoolerSharedPacket, PoolerSecondStartup, PoolerEmptyPassword, PoolerAuthQuery, PoolerEmptyOption, PoolerLongName,
         PoolerMalformedLogin, PoolerKill, PoolerScramKeys,
         BlockBackups,
         new("pgBackRest", "can stall at a timeline switch while it fetches WAL in parallel",
             "A restore fetches that segment directly after 30 s.", ("2.0", "2.59")),
-        new("pgBackRest", "can expire a backup that is running on another host", "Only the leader backs up and expires.", ("2.0", "2.59")),
     ];
 
     /// <summary>The CVE identifiers, by which a distribution's changelog names a backported fix.</summary>

@@ -50,7 +50,8 @@ public sealed class DurationAttribute : ArgumentTransformationAttribute
         if (seconds != 0 && NumberText.TimeUnitOf(number) is { } unit and not "s")
         {
             throw new ArgumentTransformationMetadataException(
-                $"the number {text} may have been written as {text}{unit}; write the duration in quotes, with its unit");
+                $"the number {text} may have been written as {text}{unit}; write the duration in quotes, with its unit, "
+                    + "or convert a number of seconds to [double]");
         }
 
         return text;

@@ -24,7 +24,7 @@ internal static class OwnerConstraints
         loans (what) AS (
           SELECT 'USAGE ON SCHEMA ' || relnamespace::regnamespace FROM named JOIN pg_class ON oid = id
             WHERE NOT has_schema_privilege(@role::regrole::oid, relnamespace, 'USAGE')
-          UNION SELECT 'REFERENCES ON ' || id FROM named WHERE NOT has_table_privilege(@role::regrole::oid, id, 'REFERENCES'))
+          UNION SELECT 'REFERENCES ON ' || id FROM named WHERE NOT has_any_column_privilege(@role::regrole::oid, id, 'REFERENCES'))
         SELECT format('GRANT %s TO %s', what, @role), format('REVOKE %s FROM %s', what, @role) FROM loans
         UNION
         SELECT format('ALTER TABLE %s NO FORCE ROW LEVEL SECURITY', oid::regclass),

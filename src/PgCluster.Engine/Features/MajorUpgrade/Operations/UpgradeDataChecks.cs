@@ -45,7 +45,9 @@ internal static class UpgradeDataChecks
     public static PreflightCheck[] OwnerCode(UpgradeSurvey survey) => About(
         survey.Databases.SelectMany(database => (database.OwnerCode ?? []).Select(call => $"{call} in {database.Name}")),
         new("OwnerCode", CheckStatus.Failed, "pg_upgrade could run these calls as a superuser, but an ordinary role controls them",
-            "review each function, and make a superuser its owner (or the domain's) for the upgrade; or drop the objects that call it",
+            "for an SQL function, add a SET clause such as ALTER FUNCTION f SET search_path FROM CURRENT, which prevents inlining; "
+                + "otherwise drop the calling objects for the upgrade, or review the function or domain and make a superuser its owner, "
+                + "unless it is SECURITY DEFINER",
             Reason.NotPermitted));
 
     /// <param name="available">The default version of each extension of the new programs.</param>
