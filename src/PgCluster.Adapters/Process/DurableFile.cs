@@ -74,7 +74,7 @@ internal static class DurableFile
         return reader.ReadToEnd();
     }
 
-    /// <summary>A file's text, whoever owns it; empty where there is none.</summary>
+    /// <summary>A file's text, regardless of its owner; empty where there is none.</summary>
     /// <param name="user">Root reads as this user if the user can make the path refer to another file.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>.</exception>
     internal static string ReadDistrusting(string path, OsAccount? user)

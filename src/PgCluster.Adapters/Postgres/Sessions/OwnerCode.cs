@@ -1,7 +1,7 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Finds the stored expressions that run an ordinary role's code without any row, with the privileges of whoever plans or creates them.
+/// Finds the stored expressions that run an ordinary role's code without any row, as the role that plans or creates them.
 /// </summary>
 /// <remarks>
 /// The planner calls an immutable function whose arguments are constant, as in an index on (id + f(1)). It also replaces a call of an SQL

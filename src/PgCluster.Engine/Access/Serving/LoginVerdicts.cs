@@ -13,7 +13,7 @@ internal sealed record LoginVerdicts(IReadOnlyList<ServingFault> Faults, IReadOn
 
     private static readonly string[] TlsModes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
 
-    /// <summary>The survey of a server as a reader may see it. It is built anew, so that a new property is withheld by default.</summary>
+    /// <summary>The survey of a server as a reader may see it. It is not a copy, so that a new property is withheld by default.</summary>
     /// <param name="others">The surveys of the other nodes, whose logins the server may have to accept.</param>
     public static ServingSurvey ForReader(ServingSurvey server, IEnumerable<ServingSurvey> others, ClusterConfig config)
     {
