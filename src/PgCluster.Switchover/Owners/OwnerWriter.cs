@@ -19,7 +19,7 @@ internal sealed class OwnerWriter(NpgsqlConnection connection)
     private const string Staged = "pg_temp.pgcluster_staged";
     private const string Setting = "pgcluster_switchover.statement";
 
-    // An index needs an immutable function, which cannot write by itself.
+    // An index needs an immutable function, which cannot write directly.
     private const string Functions = $"""
         {SessionDefaults.UseApplicationPath};
         CREATE FUNCTION pg_temp.pgcluster_execute() RETURNS integer LANGUAGE plpgsql SET search_path FROM CURRENT

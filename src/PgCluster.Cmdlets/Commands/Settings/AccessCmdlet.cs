@@ -43,7 +43,12 @@ public abstract class AccessCmdlet : SettingsCmdlet
         var isCopy = !Input.Origins.All(Session.Origin.Matches);
         _rows.Add(Session, _current.Select(row => row with { IsCopy = isCopy }));
         var expectsMoreRules = InputObject is not null || Input.IsPiped("Rule");
-        return expectsMoreRules ? Task.CompletedTask : EndAsync(pipeline, cancellationToken);
+        if (expectsMoreRules)
+        {
+            return Task.CompletedTask;
+        }
+
+        return EndAsync(pipeline, cancellationToken);
     }
 
     /// <inheritdoc/>
