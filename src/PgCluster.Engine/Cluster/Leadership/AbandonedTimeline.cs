@@ -7,8 +7,9 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="SystemIdentifier">The timeline means nothing under another one.</param>
 internal sealed record AbandonedTimeline(string SystemIdentifier, int Timeline) : IKeyedRecord
 {
-    // A promotion writes a history file for every number that it skips, while the clients wait.
-    private const int MostSkipped = 64;
+    // A manual promotion takes the next free number. A forced move skips 32 numbers, so that the site that it replaces stays below it.
+    // If that site runs on and skipped the new timeline too, its nodes could not rejoin.
+    private const int MostSkipped = 8;
 
     public static string Key => StoreKeys.AbandonedTimeline;
 
@@ -21,10 +22,13 @@ internal sealed record AbandonedTimeline(string SystemIdentifier, int Timeline) 
             ? abandoned.Timeline
             : 0;
 
-    /// <summary>Stores this record, unless the primary's timeline or the stored one is as high.</summary>
+    /// <summary>True if the next promotion after a primary on that timeline must skip this one.</summary>
+    public bool IsJustAbove(int primaryTimeline) => Timeline > primaryTimeline && Timeline - primaryTimeline <= MostSkipped;
+
+    /// <summary>Stores this record if it is just above the primary's timeline, and higher than the stored one.</summary>
     public async Task RecordAsync(IClusterStore store, int primaryTimeline, CancellationToken cancellationToken)
     {
-        if (Timeline <= primaryTimeline || Timeline - primaryTimeline > MostSkipped)
+        if (!IsJustAbove(primaryTimeline))
         {
             return;
         }

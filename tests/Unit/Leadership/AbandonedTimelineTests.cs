@@ -1,0 +1,16 @@
+using PgCluster.Engine.Cluster;
+
+namespace PgCluster.Tests.Unit.Leadership;
+
+public sealed class AbandonedTimelineTests
+{
+    /// <summary>A forced move from timeline 1 begins timeline 35, while the replaced site may continue to fail over.</summary>
+    [Theory]
+    [InlineData(2, 2, false)]
+    [InlineData(3, 2, true)]
+    [InlineData(5, 2, true)]
+    [InlineData(35, 2, false)]
+    [InlineData(35, 20, false)]
+    public void A_promotion_skips_a_manual_promotion_but_not_a_forced_move(int timeline, int primaryTimeline, bool isSkipped) =>
+        Assert.Equal(isSkipped, new AbandonedTimeline("1", timeline).IsJustAbove(primaryTimeline));
+}
