@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using PgCluster.Engine.Features.Events;
+using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Client;
 
@@ -15,6 +16,7 @@ internal sealed partial class ClusterConnection
                 .OrderByDescending(e => e.Key, StringComparer.Ordinal).Select(e => OperationHistory.FromJson(e.Value))
                 .OfType<OperationReport>(),
         ];
+        own = await SettingsReports.CompleteAsync(_store, own, cancellationToken);
         return _sites.Last.Agentless is null || (await _sites.NowAsync(cancellationToken)).Agentless is not { } manager ? own :
         [
             .. (await manager.ReadHistoryAsync(cancellationToken))

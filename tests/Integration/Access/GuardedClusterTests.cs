@@ -174,6 +174,38 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     }
 
     [Fact]
+    public async Task A_reader_finds_no_value_of_a_setting_in_etcd_and_an_operator_finds_all()
+    {
+        await lab.StandbyAsync();
+        await using var dba = lab.As(lab.People.Client);
+        await SetAsync("7777kB", "true unmarked-one");
+        var first = SettingsRecord.Read(await lab.Store.GetAsync(StoreKeys.Settings, Token))!.Current;
+
+        // An entry as version 0.4.0 wrote it.
+        var earlier = first with { Number = 998, Access = null };
+        await lab.Store.CommitAsync([], [new StoreOperation.Put(StoreKeys.SettingsRevision(998), earlier.ToJson())], Token);
+        var id = await SetAsync("7778kB", "true unmarked-two");
+
+        var readable = (await lab.Store.ListAsync("/", Token)).Entries.Where(entry =>
+            string.CompareOrdinal(entry.Key, StoreKeys.Settings) < 0 || string.CompareOrdinal(entry.Key, StoreKeys.SettingsHistory) >= 0);
+        string[] values = ["7777kB", "7778kB", "unmarked-"];
+        Assert.Empty(readable.Where(e => values.Any(value => e.Value.Contains(value, StringComparison.Ordinal))).Select(e => e.Key));
+        Assert.Contains("true unmarked-one", await dba.Settings.ExportAsync(first.Number, Token), StringComparison.Ordinal);
+        Assert.Contains("7777kB", await dba.Settings.ExportAsync(998, Token), StringComparison.Ordinal);
+        Assert.Contains(
+            (await dba.GetHistoryAsync(Token)).Single(report => report.Id == id).Steps,
+            step => step.Detail.Contains("work_mem: '7777kB' -> '7778kB'", StringComparison.Ordinal));
+
+        async Task<string> SetAsync(string memory, string command)
+        {
+            var request = Settings.SettingsLab.Set(("work_mem", memory), ("archive_cleanup_command", command));
+            var report = await (await dba.PrepareAsync(request, Token)).RunAsync(null, Token);
+            Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+            return report.Id;
+        }
+    }
+
+    [Fact]
     public async Task An_agent_connects_to_no_address_that_a_caller_names()
     {
         var agent = lab.Peers.Node(await lab.StandbyAsync());

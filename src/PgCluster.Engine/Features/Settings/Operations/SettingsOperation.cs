@@ -77,6 +77,12 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         OperationPlan Refuse(PreflightCheck[] failed) => CreatePlan(view.Judged(OperationKinds.Settings, failed), () => { });
     }
 
+    protected override async Task RecordAsync(OperationReport report)
+    {
+        await SettingsReports.TryAddAsync(Store, report, Options.UndoTimeout, Time);
+        await base.RecordAsync(SettingsReports.WithoutValues(report, Details));
+    }
+
     private void AddSteps(ClusterView view, SettingsAssessment assessment)
     {
         string[] all = [.. assessment.Nodes];

@@ -26,7 +26,7 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
         var entry = await store.GetAsync(StoreKeys.Settings, cancellationToken);
         if (SettingsRecord.Read(entry)?.Current.Number != Next.Number)
         {
-            await HideEarlierAccessAsync(cancellationToken);
+            await HideEarlierAsync(cancellationToken);
             var surplus = await store.ListSurplusAsync(StoreKeys.SettingsHistory, MostRevisions - 1, cancellationToken);
             var surplusAccess = await store.ListSurplusAsync(StoreKeys.AccessHistory, MostRevisions - 1, cancellationToken);
             await CommitAsync(
@@ -53,16 +53,16 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
 
     private static StoreOperation[] Record(SettingsRevision entry) =>
     [
-        new StoreOperation.Put(StoreKeys.SettingsRevision(entry.Number), SettingsHistory.WithoutAccess(entry).ToJson()),
+        new StoreOperation.Put(StoreKeys.SettingsRevision(entry.Number), SettingsHistory.ForReader(entry).ToJson()),
         new StoreOperation.Put(StoreKeys.AccessRevision(entry.Number), entry.ToJson()),
     ];
 
-    /// <summary>Version 0.4.0 kept the access rules of its revisions where a reader could see them.</summary>
-    private async Task HideEarlierAccessAsync(CancellationToken cancellationToken)
+    /// <summary>Version 0.4.0 kept the values and access rules of its revisions where a reader could see them.</summary>
+    private async Task HideEarlierAsync(CancellationToken cancellationToken)
     {
         foreach (var entry in (await store.ListAsync(StoreKeys.SettingsHistory, cancellationToken)).Entries)
         {
-            if (SettingsRevision.FromJson(entry.Value) is { Access: not null } revision)
+            if (SettingsRevision.FromJson(entry.Value) is { } revision && !SettingsHistory.IsForReader(revision))
             {
                 await store.CommitAsync([StoreCondition.Unchanged(entry.Key, entry)], Record(revision), cancellationToken);
             }

@@ -10,11 +10,17 @@ internal static class SettingsHistory
         KeptSecrets = [.. SecretsOf(next).Intersect(SecretsOf(previous)).Select(secret => secret.Key)],
     };
 
-    /// <summary>The part of an entry that a reader may see. A kept secret of a rule is named by that rule.</summary>
-    public static SettingsRevision WithoutAccess(SettingsRevision entry) => entry with
+    /// <summary>
+    /// The part of an entry that a reader may see. A kept secret of a rule is named by that rule. A client of version 0.4.0 reads only
+    /// this part, and refuses to apply the values that are marked as lost.
+    /// </summary>
+    public static SettingsRevision ForReader(SettingsRevision entry) => Map(entry, (_, _) => SettingSecrets.Lost) with
     {
         Access = null, KeptSecrets = entry.KeptSecrets?.Except(entry.Access?.Rules ?? []).ToList(),
     };
+
+    public static bool IsForReader(SettingsRevision entry) =>
+        entry.Access is null && (entry.Settings?.Entries() ?? []).All(setting => setting.Value == SettingSecrets.Lost);
 
     /// <summary>
     /// A revision in which each secret that may have changed is <see cref="SettingSecrets.Lost"/>; null if it is not kept.
