@@ -80,6 +80,38 @@ public sealed class AfterCrashTests : IAsyncDisposable
         Assert.Contains("keepalives_idle=7", await _lab.QueryAsync("pg01", "SHOW primary_conninfo"), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("checksum", Traits = ["Run", "all"])]
+    [InlineData("missing", Traits = ["Run", "soak"])]
+    public async Task A_base_backup_keeps_the_discarded_WAL_without_a_usable_control_file(string damage)
+    {
+        await _lab.StartAsync("", "pg01", "pg02");
+        var fork = await _lab.DivergeAsync();
+        await _lab.QueryAsync("pg01", "SELECT pg_switch_wal(); INSERT INTO t VALUES (1)");
+        await _lab["pg01"].Process.KillAsync(Token);
+        string[] discarded = [.. new ulong[] { 0, 1 }.Select(later => WalSegment.Name(1, (fork.Value / Segment) + later, Segment))];
+        var last = await File.ReadAllBytesAsync(Path.Combine(Data, "pg_wal", discarded[1]), Token);
+        var control = Path.Combine(Data, "global", "pg_control");
+        if (damage == "missing")
+        {
+            File.Delete(control);
+        }
+        else
+        {
+            var bytes = await File.ReadAllBytesAsync(control, Token);
+            bytes[33] ^= 0xFF;
+            await File.WriteAllBytesAsync(control, bytes, Token);
+        }
+
+        var server = _lab.Reopen("pg01", options => options with { KeepWalLimit = 1L << 30 });
+        var result = await server.StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token);
+
+        Assert.NotNull(result.KeptDirectory);
+        Assert.Equal(discarded, Directory.GetFiles(result.KeptDirectory, "0*").Select(Path.GetFileName).Order(StringComparer.Ordinal));
+        var kept = await File.ReadAllBytesAsync(Path.Combine(result.KeptDirectory, discarded[1]), Token);
+        Assert.True(last.AsSpan().SequenceEqual(kept));
+    }
+
     [Fact]
     [Trait("Run", "all")]
     public async Task A_base_backup_whose_server_dies_before_it_streams_is_an_error()

@@ -172,7 +172,7 @@ internal sealed class StandbySource(
             return server.Kept().Keep(saved, move: false);
         }
 
-        if (!ControlFile.IsIn(server.Options.DataDirectory))
+        if (!Directory.Exists(server.InData(BackupLocation.Wal)))
         {
             return null;
         }
@@ -180,14 +180,34 @@ internal sealed class StandbySource(
         var upstream = await upstreamConfig.ReachAsync(link.Upstream, () => link.ReadAsync(cancellationToken));
         try
         {
-            var control = await ControlData.ReadAsync(
-                server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
-            return server.Kept().Keep(LocalWal.Read(server.Options.DataDirectory, control).FilesMissingFrom(upstream), move: false);
+            var files = await TryListMissingWalAsync(upstream, cancellationToken)
+                ?? new OrphanedWal(server.Options.DataDirectory).FilesMissingFrom(upstream);
+            return server.Kept().Keep(files, move: false);
         }
-        catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             // A damaged data directory is one of the reasons for a base backup.
             PostgresLog.WalNotKept(server.Logger, server.Options.NodeName, e.Message);
+            return null;
+        }
+    }
+
+    /// <summary>Null if pg_control, PG_VERSION or a history file is missing or damaged. The WAL may still have commits.</summary>
+    private async Task<IReadOnlyList<string>?> TryListMissingWalAsync(RejoinUpstream upstream, CancellationToken cancellationToken)
+    {
+        var data = server.Options.DataDirectory;
+        try
+        {
+            if (!ControlFile.IsIn(data))
+            {
+                return null;
+            }
+
+            var control = await ControlData.ReadAsync(data, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
+            return LocalWal.Read(data, control).FilesMissingFrom(upstream);
+        }
+        catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
+        {
             return null;
         }
     }
