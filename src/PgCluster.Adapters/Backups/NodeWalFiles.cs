@@ -55,11 +55,12 @@ internal sealed class NodeWalFiles(ServerInstance server, PgBackRest engine) : I
         .SelectMany(old => new[] { Path.Combine(old, BackupLocation.Wal), Path.Combine(old, RestorePlaces.CollectedWalName) })
         .Prepend(Own).Where(Directory.Exists);
 
-    /// <summary>One source for each run of consecutive segments on the history of the directory's newest timeline.</summary>
+    /// <summary>One source for each run of consecutive segments on the history of the server's own timeline.</summary>
     private IEnumerable<WalSource> Describe(string directory)
     {
         var headers = Directory.GetFiles(directory, new string('?', 24)).Select(SegmentHeader.Read).OfType<SegmentHeader>().ToList();
-        if (headers.MaxBy(header => header.Timeline) is not { } newest)
+        var own = FindOwnTimeline(directory, headers) ?? int.MaxValue;
+        if (headers.Where(header => header.Timeline <= own).MaxBy(header => header.Timeline) is not { } newest)
         {
             yield break;
         }
@@ -81,6 +82,28 @@ internal sealed class NodeWalFiles(ServerInstance server, PgBackRest engine) : I
                     File.GetLastWriteTimeUtc(Path.Combine(directory, history.SegmentName(span.LastSegment, size))));
             }
         }
+    }
+
+    /// <summary>
+    /// A rewound node may still have a segment of the timeline that it has abandoned. Null unless an intact pg_control belongs to this WAL.
+    /// </summary>
+    private int? FindOwnTimeline(string directory, List<SegmentHeader> headers)
+    {
+        var data = Path.GetDirectoryName(directory)!;
+        var file = Path.Combine(data, "global", "pg_control");
+        if (Path.GetFileName(directory) != BackupLocation.Wal || !File.Exists(file))
+        {
+            return null;
+        }
+
+        using var rights = FileSystemIdentity.Of(server.Owner);
+        var bytes = File.ReadAllBytes(file);
+        if (ControlFile.TryParse(bytes) is not { } control || headers.Exists(header => header.SystemIdentifier != control.SystemIdentifier))
+        {
+            return null;
+        }
+
+        return new LocalTimelines(data).FindNewest(ControlFile.ParsePositions(bytes));
     }
 
     private T Guarded<T>(Func<T> access)

@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Integration.Fixtures;
@@ -40,6 +42,7 @@ public sealed class AbandonedTimelineTests : IAsyncDisposable
         await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
         await _lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
         var content = await _lab.QueryAsync("pg01", StreamingLab.Content);
+        var received = Lsn.Parse((await _lab.QueryAsync("pg02", "SELECT pg_last_wal_replay_lsn()::text"))!);
         foreach (var (file, bytes) in leftovers)
         {
             await File.WriteAllBytesAsync(file, bytes, Token);
@@ -53,6 +56,7 @@ public sealed class AbandonedTimelineTests : IAsyncDisposable
 
         await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         Assert.Equal(1, (await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token)).Node.History.Timeline);
+        AssertRestoreFindsWalOf("pg02", timeline: 1, received);
         await _lab["pg02"].Process.StartAsync(Token);
         Assert.Equal(3, await _lab["pg02"].Replication.PromoteAsync(Token, leastTimeline: 3));
         Assert.Equal(content, await _lab.QueryAsync("pg02", StreamingLab.Content));
@@ -98,6 +102,14 @@ public sealed class AbandonedTimelineTests : IAsyncDisposable
     }
 
     private string WalOf(string node) => Path.Combine(_lab.Options(node).DataDirectory, "pg_wal");
+
+    private void AssertRestoreFindsWalOf(string node, int timeline, Lsn received)
+    {
+        using var server = new ServerInstance(_lab.Options(node), TimeProvider.System, NullLogger.Instance);
+        var span = Assert.Single(new NodeWalFiles(server, new PgBackRest(server, new())).List()).Span;
+        Assert.Equal(timeline, span.History.Timeline);
+        Assert.True(span.End >= received);
+    }
 
     private void CopyHistoryTo(string node)
     {

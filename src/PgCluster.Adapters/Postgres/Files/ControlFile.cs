@@ -88,6 +88,19 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
             (int)MemoryMarshal.Read<uint>(bytes[48..]));
     }
 
+    /// <summary>The checkpoint and, for a standby, the minimum recovery point. Empty where <see cref="TryParse"/> returns null.</summary>
+    internal static IReadOnlyList<WalPosition> ParsePositions(ReadOnlySpan<byte> bytes)
+    {
+        if (TryParse(bytes) is not { } control)
+        {
+            return [];
+        }
+
+        var checkpoint = new WalPosition(control.Timeline, control.CheckpointLsn);
+        var recovered = new WalPosition(MemoryMarshal.Read<int>(bytes[144..]), new Lsn(MemoryMarshal.Read<ulong>(bytes[136..])));
+        return recovered.Timeline > 0 ? [checkpoint, recovered] : [checkpoint];
+    }
+
     /// <summary>Parses the output of pg_controldata in the C locale.</summary>
     internal static ControlFile ParseText(string text)
     {
