@@ -35,6 +35,41 @@ public sealed class FormerSystemTests
         Assert.Equal(alternative, SystemChoice.Alternatives(order, stanza).SingleOrDefault()?.Label);
     }
 
+    /// <summary>Version 18 has a backup from hour 52 and WAL until hour 70. The rollback begins timeline 2 at hour 75.</summary>
+    /// <param name="live">Null if the restore is refused.</param>
+    [Theory]
+    [InlineData(40, 15)]
+    [InlineData(65, 18)]
+    [InlineData(73, null)]
+    [InlineData(76, 15)]
+    [InlineData(90, 15)]
+    public async Task After_a_rollback_a_time_selects_the_system_that_served_the_clients(int hour, int? live)
+    {
+        var catalog = System(15, 50, 1, 25) with { Former = [System(18, 70, 52, 60)], Histories = [Fork(2, 50)] };
+        catalog = catalog with
+        {
+            Backups = [.. catalog.Backups, Backup(80, timeline: 2) with { MajorVersion = 15 }], Wal = [Wal(1, 50), Wal(50, 200, 2)],
+        };
+        var stanza = SurveyOf(catalog);
+        var order = Order with { Time = Epoch.AddHours(hour) };
+        var search = new LiveSystemSearch(new(stanza, catalog, new(catalog, [])), ReadAsync);
+
+        if (live is null)
+        {
+            var refusal = await Assert.ThrowsAsync<PgClusterException>(() => search.FindOtherAsync(order, stanza));
+            Assert.Contains("b25", refusal.Remedy, StringComparison.Ordinal);
+        }
+        else
+        {
+            Assert.Equal(live, (await search.FindOtherAsync(order, stanza) ?? stanza).MajorVersion);
+        }
+
+        Assert.Null(await search.FindOtherAsync(order with { Label = "b25" }, stanza));
+
+        static Task<IReadOnlyList<WalLandmark>> ReadAsync(WalSpan span, ulong segment) =>
+            Task.FromResult<IReadOnlyList<WalLandmark>>([new(LandmarkKind.Promotion, In(50), Epoch.AddHours(75))]);
+    }
+
     [Fact]
     public void A_position_or_latest_never_selects_a_former_system()
     {

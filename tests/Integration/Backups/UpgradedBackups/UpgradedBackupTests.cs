@@ -77,7 +77,8 @@ public sealed class UpgradedBackupTests
         var abandoned = (await lab.LabelsAsync())[1];
         Assert.Equal("15: 1", await lab.StateAtAsync(before));
         Assert.Equal("15: 1,2,4", await lab.StateAtAsync(after, old.Label));
-        Assert.Contains((await lab.PlanAsync(during)).Plan.Checks, c => c.Remedy?.Contains(abandoned, StringComparison.Ordinal) == true);
+        Assert.Contains((await lab.PlanAsync(during)).Plan.Checks, c => c.Remedy?.Contains(old.Label, StringComparison.Ordinal) == true);
+        Assert.Equal("18: 1,2,3", await lab.StateAtAsync(during));
         Assert.Equal("18: 1,2,3", await lab.StateAtAsync(during, abandoned));
         await lab.CompleteAsync();
 

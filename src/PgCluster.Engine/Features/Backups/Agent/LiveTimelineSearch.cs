@@ -26,6 +26,26 @@ internal sealed class LiveTimelineSearch(RepositoryView view, Func<WalSpan, ulon
         return line == current || await HaveSameDataAsync(line, current, time) ? null : line;
     }
 
+    /// <summary>True if a timeline began to serve the clients after one time, and until another.</summary>
+    public async Task<bool> BeginsTimelineAsync(DateTimeOffset after, DateTimeOffset until)
+    {
+        var timeline = NewestBelow(int.MaxValue);
+        while (timeline > 1 && !HasBackupBefore(timeline, after))
+        {
+            var begin = view.HistoryOf(timeline).BeginOf(timeline);
+            var at = view.NoteOf(timeline)?.At
+                ?? (await FindFirstAsync(timeline, begin, LandmarkKind.Promotion, LandmarkKind.Commit))?.Time;
+            if (at <= until)
+            {
+                return at > after;
+            }
+
+            timeline = NewestBelow(timeline);
+        }
+
+        return false;
+    }
+
     private async Task<int> FindLiveAsync(int current, DateTimeOffset time)
     {
         var live = current;

@@ -19,9 +19,14 @@ internal sealed class RouteFinder(NodeContext node, Action<string> report)
         }
 
         var route = await FindAsync(resolved, system, cancellationToken);
-        if (order is not { Time: not null, Label: null } || BackupChoice.Find(route.ApplyTo(resolved), system.Survey) is not null)
+        if (order is not { Time: not null, Label: null })
         {
             return route;
+        }
+
+        if (BackupChoice.Find(route.ApplyTo(resolved), system.Survey) is not null)
+        {
+            return await FindInOtherSystemAsync(resolved, stanza, cancellationToken) ?? route;
         }
 
         // A restore to before a major upgrade has abandoned the system that ran since that upgrade.
@@ -39,12 +44,33 @@ internal sealed class RouteFinder(NodeContext node, Action<string> report)
     }
 
     /// <param name="system">The order's database system.</param>
-    public async Task<RecoveryRoute> FindAsync(RecoveryOrder order, RepositoryView system, CancellationToken cancellationToken)
+    public Task<RecoveryRoute> FindAsync(RecoveryOrder order, RepositoryView system, CancellationToken cancellationToken) =>
+        SearchAsync(system, read => new RouteSearch(system, read).FindAsync(order), cancellationToken);
+
+    /// <summary>Null unless another system served the clients at the order's time, as before the rollback of a major upgrade.</summary>
+    private async Task<RecoveryRoute?> FindInOtherSystemAsync(
+        RecoveryOrder order, RepositoryView stanza, CancellationToken cancellationToken)
+    {
+        var system = stanza.For(order);
+        var other = await SearchAsync(
+            system, read => new LiveSystemSearch(system, read).FindOtherAsync(order, stanza.Survey), cancellationToken);
+        if (other is null)
+        {
+            return null;
+        }
+
+        var named = order with { SystemIdentifier = other.SystemIdentifier };
+        return await FindAsync(named, stanza.For(named), cancellationToken) with { SystemIdentifier = other.SystemIdentifier };
+    }
+
+    private async Task<T> SearchAsync<T>(
+        RepositoryView system, Func<Func<WalSpan, ulong, Task<IReadOnlyList<WalLandmark>>>, Task<T>> search,
+        CancellationToken cancellationToken)
     {
         IWalScan? scan = null;
         try
         {
-            return await new RouteSearch(system, ReadAsync).FindAsync(order);
+            return await search(ReadAsync);
         }
         finally
         {

@@ -28,6 +28,14 @@ internal static class RestoreChecks
                 "choose a target before its creation, because a later one is refused");
         }
 
+        // No agent searches for the system that was live if it is of version 0.4.0, or if etcd has no quorum.
+        if (stanza.Route is null && SystemChoice.BackupOfOther(order, stanza) is { } proof)
+        {
+            yield return new("RestoreTimeline", CheckStatus.Failed,
+                $"PostgreSQL {proof.MajorVersion} may have served the clients at the target, which the agent of {node.Name} cannot tell",
+                "specify a backup of the version that you need");
+        }
+
         foreach (var backup in SystemChoice.Alternatives(order, stanza))
         {
             yield return new("RestoreTimeline", CheckStatus.Warning,

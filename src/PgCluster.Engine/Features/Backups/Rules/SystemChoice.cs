@@ -30,6 +30,22 @@ internal static class SystemChoice
         stanza.Systems.Where(system => order is { Time: not null, Label: null } && system != Of(order, stanza))
             .Select(system => BackupChoice.Find(order, system)?.Backup).OfType<ClusterBackup>();
 
+    /// <summary>
+    /// The last backup that began before the order's time, if it belongs to another system than the order's. Null too if the operator has
+    /// chosen by a label or a timeline.
+    /// </summary>
+    public static ClusterBackup? BackupOfOther(RecoveryOrder order, BackupSurvey stanza)
+    {
+        if (order is not { Time: { } time, Label: null, Timeline: null })
+        {
+            return null;
+        }
+
+        // The times of backups have whole seconds.
+        var last = Listing(stanza).Backups.LastOrDefault(backup => backup.StartedAt.AddSeconds(1) <= time);
+        return last is not null && OfBackup(last.Label, stanza) != Of(order, stanza) ? last : null;
+    }
+
     /// <summary>All systems in one list for an operator. Only the newest system has current ranges.</summary>
     public static BackupSurvey Listing(BackupSurvey stanza) => new(
         stanza.SystemIdentifier, [.. stanza.Systems.SelectMany(system => system.Backups).OrderBy(backup => backup.StartedAt)],
