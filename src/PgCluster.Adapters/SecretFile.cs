@@ -31,7 +31,7 @@ internal static class SecretFile
 
         try
         {
-            return File.ReadLines(file).FirstOrDefault() ?? "";
+            return ConfiguredFile.ReadAllLines(file).FirstOrDefault() ?? "";
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -48,7 +48,17 @@ internal static class SecretFile
     public static Func<string> Reader(string file)
     {
         var last = ReadOrEmpty(file);
-        return () => ReadLinesOrNone(file) is [{ Length: > 0 } current, ..] ? last = current : last;
+        return () =>
+        {
+            try
+            {
+                return ReadOrEmpty(file) is { Length: > 0 } current ? last = current : last;
+            }
+            catch (PgClusterException)
+            {
+                return last;
+            }
+        };
     }
 
     /// <summary>
@@ -56,6 +66,7 @@ internal static class SecretFile
     /// </summary>
     public static IReadOnlyList<string> FindOpen(ClusterConfig config)
     {
+        using var root = DaemonRights.AsRoot();
         string[] files =
         [
             config.Tls.KeyFile, config.Etcd.KeyFile, config.Etcd.PasswordFile, config.Postgres.PasswordFile,

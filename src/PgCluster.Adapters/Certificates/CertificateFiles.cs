@@ -20,7 +20,8 @@ internal static class CertificateFiles
         {
             yield return Read(section + ".cert_file", certFile, chain =>
             {
-                using var withKey = X509Certificate2.CreateFromPemFile(certFile, keyFile);
+                using var withKey =
+                    X509Certificate2.CreateFromPem(ConfiguredFile.ReadAllText(certFile), ConfiguredFile.ReadAllText(keyFile));
                 issuer = chain[^1].Issuer;
                 return chain.Min(c => c.NotAfter);
             });
@@ -39,7 +40,7 @@ internal static class CertificateFiles
         var all = new X509Certificate2Collection();
         try
         {
-            all.ImportFromPemFile(file);
+            all.ImportFromPem(ConfiguredFile.ReadAllText(file));
             return all.Count > 0 ? new(option, end(all), "") : new(option, DateTimeOffset.UnixEpoch, $"{file} contains no PEM certificate");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)

@@ -39,7 +39,7 @@ internal sealed class Renewable<T>(GrpcTlsOptions files, Func<GrpcTlsOptions, T>
         try
         {
             return string.Concat(new[] { files.CaFile, files.CertFile, files.KeyFile }.OfType<string>()
-                .Select(file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))));
+                .Select(file => Convert.ToHexString(SHA256.HashData(ConfiguredFile.ReadAllBytes(file)))));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {

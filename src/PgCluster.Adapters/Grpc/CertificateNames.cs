@@ -23,7 +23,7 @@ internal static class CertificateNames
     {
         try
         {
-            using var certificate = file.Length == 0 ? null : X509Certificate2.CreateFromPem(File.ReadAllText(file));
+            using var certificate = file.Length == 0 ? null : X509Certificate2.CreateFromPem(ConfiguredFile.ReadAllText(file));
             return certificate is null ? null : Of(certificate);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)

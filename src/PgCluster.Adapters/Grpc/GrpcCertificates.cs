@@ -47,7 +47,7 @@ internal static class GrpcCertificates
         };
         try
         {
-            policy.CustomTrustStore.ImportFromPemFile(caFile);
+            policy.CustomTrustStore.ImportFromPem(ConfiguredFile.ReadAllText(caFile));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
@@ -74,7 +74,8 @@ internal static class GrpcCertificates
 
         try
         {
-            X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(tls.CertFile, tls.KeyFile);
+            var pem = ConfiguredFile.ReadAllText(tls.CertFile);
+            X509Certificate2 certificate = X509Certificate2.CreateFromPem(pem, ConfiguredFile.ReadAllText(tls.KeyFile));
             if (OperatingSystem.IsWindows())
             {
                 using X509Certificate2 inMemory = certificate;
@@ -82,7 +83,7 @@ internal static class GrpcCertificates
             }
 
             var chain = new X509Certificate2Collection();
-            chain.ImportFromPemFile(tls.CertFile);
+            chain.ImportFromPem(pem);
             return SslStreamCertificateContext.Create(certificate, chain, offline: true);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)

@@ -41,6 +41,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         _time = time;
         _logger = logger;
         _path = SoftwareWatchdogFile.PathOf(dataDirectory, runtimeDirectory);
+        using var root = DaemonRights.AsRoot();
         try
         {
             if (runtimeDirectory.Length > 0)
@@ -168,7 +169,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
                 WorkingDirectory = "/",
                 Environment = new Dictionary<string, string?> { [SoftwareWatchdogLoop.FileVariable] = _path },
             };
-            using var process = await DetachedProcess.StartAsync(command, _logFile, cancellationToken);
+            using var process = await LaunchAsync(command, cancellationToken);
             var began = _time.GetTimestamp();
             while (!_file.Guard.IsRunning)
             {
@@ -188,6 +189,39 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         finally
         {
             _gate.Release();
+        }
+    }
+
+    /// <summary>A daemon of root starts it as root, for the watchdog device, but opens the log as the server's user.</summary>
+    private async Task<System.Diagnostics.Process> LaunchAsync(ProgramCommand command, CancellationToken cancellationToken)
+    {
+        if (DaemonRights.CurrentUser is null)
+        {
+            return await DetachedProcess.StartAsync(command, _logFile, cancellationToken);
+        }
+
+        await using var log = OpenLog();
+        var opened = FormattableString.Invariant($"/proc/{Environment.ProcessId}/fd/{log.SafeFileHandle.DangerousGetHandle()}");
+        using var root = DaemonRights.AsRoot();
+        return await DetachedProcess.StartAsync(command, opened, cancellationToken);
+    }
+
+    private FileStream OpenLog()
+    {
+        var options = new FileStreamOptions { Mode = FileMode.Append, Access = FileAccess.Write, Share = FileShare.ReadWrite };
+        if (!OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = ServerInstance.PrivateFile;
+        }
+
+        try
+        {
+            return new FileStream(_logFile, options);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The server must be fenced even without a log. Its next start reports the file.
+            return new FileStream("/dev/null", options);
         }
     }
 

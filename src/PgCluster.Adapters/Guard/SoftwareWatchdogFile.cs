@@ -33,11 +33,15 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     private readonly MemoryMappedFile _file;
     private readonly MemoryMappedViewAccessor _view;
 
-    private SoftwareWatchdogFile(MemoryMappedFile file)
+    private SoftwareWatchdogFile(MemoryMappedFile file, bool isRoots)
     {
         _file = file;
         _view = file.CreateViewAccessor(0, Size);
+        IsRoots = isRoots;
     }
+
+    /// <summary>False if another user owns the file, and can therefore name any path as <see cref="WatchdogDevice"/>.</summary>
+    internal bool IsRoots { get; }
 
     /// <summary>The <see cref="BootClock"/> time, in nanoseconds, at which the server is killed; 0 when disarmed.</summary>
     internal long Deadline
@@ -171,6 +175,7 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     /// </summary>
     internal static SoftwareWatchdogFile? OpenLegacyIfInUse(string dataDirectory)
     {
+        using var root = DaemonRights.AsRoot();
         try
         {
             var file = File.Exists(PathOf(dataDirectory)) ? Open(PathOf(dataDirectory)) : null;
@@ -193,6 +198,8 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     /// <exception cref="IOException">The file cannot be read or created.</exception>
     internal static SoftwareWatchdogFile Open(string path)
     {
+        using var root = DaemonRights.AsRoot();
+
         // The directory may belong to another user, who could use a symbolic link to redirect root's writes.
         if (new FileInfo(path).LinkTarget is not null)
         {
@@ -223,8 +230,9 @@ internal sealed class SoftwareWatchdogFile : IDisposable
             stream.Flush(flushToDisk: true);
         }
 
-        return new SoftwareWatchdogFile(MemoryMappedFile.CreateFromFile(
-            stream, null, Size, MemoryMappedFileAccess.ReadWrite, HandleInheritability.None, leaveOpen: true));
+        var mapped = MemoryMappedFile.CreateFromFile(
+            stream, null, Size, MemoryMappedFileAccess.ReadWrite, HandleInheritability.None, leaveOpen: true);
+        return new SoftwareWatchdogFile(mapped, isRoots: OperatingSystem.IsLinux() && OsAccount.OwnerOf(stream) == 0);
     }
 
     /// <summary>Records the software watchdog that reads this file from now on.</summary>

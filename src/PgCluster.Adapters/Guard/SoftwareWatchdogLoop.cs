@@ -41,7 +41,11 @@ internal static class SoftwareWatchdogLoop
         file.Register(self);
         while (file.Guard == self && server.Exists)
         {
-            watchdog.Turn(file, BootClock.NowNanoseconds);
+            using (file.IsRoots ? DaemonRights.AsRoot() : default)
+            {
+                watchdog.Turn(file, BootClock.NowNanoseconds);
+            }
+
             var deadline = file.Deadline;
             if ((deadline > 0 || file.IsSearchRequested) && server.Track() is { } postmaster && file.Postmaster != postmaster)
             {

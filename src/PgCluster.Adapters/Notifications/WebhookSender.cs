@@ -14,7 +14,7 @@ internal static class WebhookSender
         NotificationConfig receiver, string body, Action sent, TimeProvider time, CancellationToken cancellationToken)
     {
         var file = receiver.UrlFile;
-        if (!Uri.TryCreate(File.ReadLines(file).FirstOrDefault(), UriKind.Absolute, out var url)
+        if (!Uri.TryCreate(ConfiguredFile.ReadAllLines(file).FirstOrDefault(), UriKind.Absolute, out var url)
             || url is not ({ Scheme: "https" } or { Scheme: "http", IsLoopback: true }))
         {
             return new(

@@ -38,6 +38,7 @@ internal sealed partial class PacemakerTools
     /// </summary>
     private void Listen(TaskCompletionSource<OsProcess> started, ChannelWriter<string> told)
     {
+        using var root = DaemonRights.AsRoot();
         try
         {
             // crm_mon runs env after each resource action. The variables that env prints arrive mixed with crm_mon's screen output.

@@ -56,6 +56,8 @@ internal sealed partial class PacemakerTools : IPacemaker
 
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string group, string node, CancellationToken cancellationToken)
     {
+        using var root = DaemonRights.AsRoot();
+
         // CIB_file makes the tools work on a copy of the CIB instead of the cluster.
         var copy = Path.GetTempFileName();
         try
@@ -80,7 +82,12 @@ internal sealed partial class PacemakerTools : IPacemaker
         OrderAsync(
             "crm_attribute", ["--node", node, "--name", "standby", .. on ? (string[])["--update", "on"] : ["--delete"]], cancellationToken);
 
-    public bool HasLockFile(string temporaryDirectory) => File.Exists(Path.Combine(temporaryDirectory, LockFile));
+    public bool HasLockFile(string temporaryDirectory)
+    {
+        var path = Path.Combine(temporaryDirectory, LockFile);
+        using var rights = ConfiguredRights.At(path);
+        return File.Exists(path);
+    }
 
     public void CreateLockFile(string temporaryDirectory) =>
         Change(temporaryDirectory, "create", path => DurableFile.Write(path, "", UnixFileMode.UserRead | UnixFileMode.UserWrite));
@@ -91,7 +98,9 @@ internal sealed partial class PacemakerTools : IPacemaker
     {
         try
         {
-            change(Path.Combine(temporaryDirectory, LockFile));
+            var path = Path.Combine(temporaryDirectory, LockFile);
+            using var rights = ConfiguredRights.At(path);
+            change(path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -123,6 +132,7 @@ internal sealed partial class PacemakerTools : IPacemaker
         string tool, IReadOnlyList<string> arguments, Dictionary<string, string?> environment, TimeSpan timeout,
         CancellationToken cancellationToken)
     {
+        using var root = DaemonRights.AsRoot();
         try
         {
             return await ProgramRunner.RunAsync(

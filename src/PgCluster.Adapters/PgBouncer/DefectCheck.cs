@@ -4,12 +4,14 @@ using PgCluster.Engine.Poolers;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <summary>Collects the facts for <see cref="PoolerDefects"/>. It runs on the pooler's host.</summary>
-internal sealed class DefectCheck(string pooler, IPoolerConsole console)
+/// <param name="configFile">PgBouncer's configuration, whose owner reads the files that PgBouncer names.</param>
+internal sealed class DefectCheck(string pooler, IPoolerConsole console, string configFile = "")
 {
     private const string PackagedProgram = "/usr/sbin/pgbouncer";
 
     public async Task<IReadOnlyList<PreflightCheck>> RunAsync(CancellationToken cancellationToken)
     {
+        using var rights = ConfiguredRights.OfOwner(configFile);
         try
         {
             var running = await console.ShowConfigAsync(cancellationToken);

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Features.Settings;
@@ -23,6 +24,7 @@ internal sealed partial class LoginCheck(
     /// <param name="showsAccess">False for a reader, who must not learn the primary's rules, or which roles have a password.</param>
     public async Task<PreflightCheck[]> RunAsync(ISettingsAgent primary, bool showsAccess, CancellationToken cancellationToken)
     {
+        using var rights = ConfiguredRights.OfOwner(pooler.ConfigFile);
         var (finding, comparing) = (FindRefusalsAsync(cancellationToken), CompareAsync(primary, cancellationToken));
         await Task.WhenAll(finding, comparing);
         var refusals = await finding;
@@ -114,7 +116,7 @@ internal sealed partial class LoginCheck(
     private IEnumerable<PreflightCheck> OfOwnFiles(ServerLogins server, PoolerSetup running, PoolerEntries entries)
     {
         // An administrator's pooler may use other passwords on purpose, with a forced user or for another server.
-        var isGenerated = File.ReadLines(pooler.TemplateFile).FirstOrDefault() == ProductionTemplate.Heading;
+        var isGenerated = ConfiguredFile.ReadAllLines(pooler.TemplateFile).FirstOrDefault() == ProductionTemplate.Heading;
         var (status, usersFile) = (isGenerated ? CheckStatus.Failed : CheckStatus.Warning, running.Setting("auth_file"));
         var users = UserLine().Matches(ReadUsers(usersFile))
             .ToLookup(line => HbaFile.Unquote(line.Groups[1].Value), line => HbaFile.Unquote(line.Groups[2].Value));

@@ -62,6 +62,7 @@ internal sealed class LoginFiles
     /// <summary>Returns false when every file already had its content.</summary>
     public bool Write()
     {
+        using var rights = ConfiguredRights.At(Path.Combine(_directory, _stem));
         var owner = OsAccount.ToActAs(_directory);
         var outdated = Contents.Where(file => DurableFile.ReadOrEmpty(file.Path, owner) != file.Text).ToList();
         outdated.ForEach(file => DurableFile.Write(file.Path, file.Text, ServerInstance.PrivateFile, owner));
@@ -70,6 +71,7 @@ internal sealed class LoginFiles
 
     public void DeleteEarlier()
     {
+        using var rights = ConfiguredRights.At(Path.Combine(_directory, _stem));
         foreach (var file in Directory.GetFiles(_directory, _stem + "*").Except(_settings.Values))
         {
             File.Delete(file);

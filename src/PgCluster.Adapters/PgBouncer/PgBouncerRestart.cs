@@ -155,6 +155,9 @@ internal sealed partial class PgBouncerRestart(
         }
 
         environment[Marker] = mark;
+
+        // PgBouncer may have another user than the one that this daemon acts as.
+        using var root = DaemonRights.AsRoot();
         return new ProgramCommand(old.Program, PgBouncerArguments.ForOnlineRestart(old.Arguments))
         {
             Account = old.UserId == OsAccount.CurrentUserId

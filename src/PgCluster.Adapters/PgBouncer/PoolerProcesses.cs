@@ -14,6 +14,7 @@ internal static class PoolerProcesses
     /// <summary>Reads a process. Fields that cannot be read are empty.</summary>
     internal static PoolerProcess Read(int pid)
     {
+        using var root = DaemonRights.AsRoot();
         var words = Words(pid, "cmdline");
         return new PoolerProcess(
             pid,
@@ -72,6 +73,7 @@ internal static class PoolerProcesses
 
     private static string TextOf(int pid, string file)
     {
+        using var root = DaemonRights.AsRoot();
         try
         {
             return File.ReadAllText(PathOf(pid, file));

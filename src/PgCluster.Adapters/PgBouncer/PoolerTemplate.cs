@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Adapters.PgBouncer;
@@ -49,7 +50,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
     {
         try
         {
-            return _entries = new(Render(File.ReadAllText(_templateFile), PoolerEntries.Markers).File);
+            return _entries = new(Render(ConfiguredFile.ReadAllText(_templateFile), PoolerEntries.Markers).File);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
         {
@@ -61,7 +62,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
     {
         try
         {
-            return await File.ReadAllTextAsync(_templateFile, cancellationToken);
+            return await Task.Run(() => ConfiguredFile.ReadAllText(_templateFile), cancellationToken);
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
@@ -89,6 +90,8 @@ internal sealed class PoolerTemplate : IPoolerConfig
         var text = await RenderAsync(target, cancellationToken);
         try
         {
+            using var rights = ConfiguredRights.At(_configFile);
+
             // Preserve a symbolic link and replace its target.
             var file = new FileInfo(_configFile);
             var path = file.LinkTarget is null ? file.FullName : file.ResolveLinkTarget(returnFinalTarget: true)!.FullName;

@@ -6,6 +6,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
 using PgCluster.Adapters.Grpc;
+using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.PgBouncer;
 
@@ -92,7 +93,11 @@ internal sealed class WireConnection : IAsyncDisposable
         var connection = new WireConnection(socket);
         try
         {
-            await socket.ConnectAsync(address.ToEndPoint(), cancellationToken);
+            using (address.IsSocket ? ConfiguredRights.At(address.SocketPath) : default)
+            {
+                await socket.ConnectAsync(address.ToEndPoint(), cancellationToken);
+            }
+
             connection._stream = new NetworkStream(socket, ownsSocket: false);
             if (tls)
             {

@@ -20,6 +20,23 @@ internal static class PathControl
     public static bool IsInRootsDirectories(string path, OsAccount user) => Steps(path, followsLastLink: false)
         .All(step => OsAccount.OwnerOf(step.Directory) == 0 && !CanReplace(user, step.Directory, step.Entry));
 
+    /// <summary>
+    /// The owner of a directory or, if that is root or the directory is missing, of the nearest one above it. Null if all are root's.
+    /// </summary>
+    /// <param name="distrusted">The result if a link of this user is on the way, because it could lead to anybody's directory.</param>
+    public static OsAccount? FindUserOf(string path, OsAccount? distrusted)
+    {
+        var entries = Steps(path, followsLastLink: true).Select(step => step.Entry)
+            .Where(entry => Posix.FindEntryOwner(entry) > 0).ToList();
+        var links = entries.FindAll(entry => new FileInfo(entry).LinkTarget is not null);
+        if (links.Exists(link => Posix.FindEntryOwner(link) == distrusted?.UserId))
+        {
+            return distrusted;
+        }
+
+        return entries.Except(links).LastOrDefault() is { } directory ? OsAccount.ToActAs(directory) : null;
+    }
+
     private static bool CanReplace(OsAccount user, string directory, string entry)
     {
         // In a directory such as /tmp, only root can replace an entry of root.

@@ -45,6 +45,7 @@ internal sealed record ProcessStat(string Command, char State, int ParentPid, in
     /// <summary>True when the environment it was started with has this variable with this value; false when it cannot be read.</summary>
     public static bool HasEnvironment(int pid, string name, string value)
     {
+        using var root = DaemonRights.AsRoot();
         try
         {
             var environment = File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/environ"), Encoding.UTF8);

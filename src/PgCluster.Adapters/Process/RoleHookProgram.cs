@@ -25,6 +25,7 @@ internal sealed class RoleHookProgram : IRoleHook
             Input = RolePlanJson.ToJson(plan),
             MayLeaveChildren = true,
         };
+        using var rights = ConfiguredRights.ToRun(command.FileName);
         return ProgramRunner.RunCheckedAsync(command, Reason.InvalidConfiguration, _roles.HookTimeout, _time, cancellationToken);
     }
 }

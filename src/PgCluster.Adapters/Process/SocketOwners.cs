@@ -62,6 +62,7 @@ internal static class SocketOwners
     /// <summary>Whether a process has the socket of this inode open.</summary>
     internal static bool Has(int pid, string inode)
     {
+        using var root = DaemonRights.AsRoot();
         try
         {
             var wanted = $"socket:[{inode}]";

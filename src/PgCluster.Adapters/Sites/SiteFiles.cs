@@ -20,10 +20,14 @@ internal sealed class SiteFiles(string cluster, OsAccount? owner = null, string 
 
     /// <summary>The configuration with the newest etcd that this host knows.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
-    public ClusterConfig Apply(ClusterConfig config) => !File.Exists(LocationFile) ? config
-        : StoreLocation.FromJson(ReadLocation()) is { Endpoints.Count: > 0 } location ? location.ApplyTo(config)
-        : throw new PgClusterException(
-            Reason.InvalidConfiguration, $"{LocationFile} is damaged; delete it, and run Update-PgCluster") { Target = LocationFile };
+    public ClusterConfig Apply(ClusterConfig config)
+    {
+        using var rights = ConfiguredRights.At(LocationFile);
+        return !File.Exists(LocationFile) ? config
+            : StoreLocation.FromJson(ReadLocation()) is { Endpoints.Count: > 0 } location ? location.ApplyTo(config)
+            : throw new PgClusterException(
+                Reason.InvalidConfiguration, $"{LocationFile} is damaged; delete it, and run Update-PgCluster") { Target = LocationFile };
+    }
 
     public void Write(StoreCopy copy) => Write(CopyFile, copy.ToJson());
 
@@ -35,6 +39,7 @@ internal sealed class SiteFiles(string cluster, OsAccount? owner = null, string 
     {
         try
         {
+            using var rights = ConfiguredRights.At(file);
             DurableFile.Write(file, content, Private, owner);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -36,7 +36,7 @@ internal static class ConfigLoader
         {
             return Directory.Exists(path)
                 ? throw Unreadable(path, "is a directory; expected a TOML file")
-                : File.ReadAllBytes(path);
+                : ConfiguredFile.ReadAllBytes(path);
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
         {

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using PgCluster.Adapters.Certificates;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.Features.VirtualAddress;
 
 namespace PgCluster.Adapters.VirtualAddress;
@@ -30,7 +31,7 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
             throw new PgClusterException(Reason.PoolerUnreachable, $"its pooler would not listen at {_endPoint}; it needs listen_addr = *");
         }
 
-        if (config.VirtualAddress.Callback is [['/', ..] program, ..] && !File.Exists(program))
+        if (config.VirtualAddress.Callback is [['/', ..] program, ..] && !IsInstalled(program))
         {
             throw new PgClusterException(Reason.MissingProgram, $"its callback {program} does not exist");
         }
@@ -72,9 +73,16 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
     public Task RunCallbackAsync(bool holds, CancellationToken cancellationToken)
     {
         string[] words = [.. config.VirtualAddress.Callback, holds ? "on_acquire" : "on_release", Ip, config.Name];
+        using var rights = ConfiguredRights.ToRun(words[0]);
         return ProgramRunner.RunCheckedAsync(
             new(words[0], words[1..]) { MayLeaveChildren = true }, Reason.InvalidConfiguration, config.Roles.HookTimeout, time,
             cancellationToken);
+    }
+
+    private static bool IsInstalled(string program)
+    {
+        using var rights = ConfiguredRights.ToRun(program);
+        return File.Exists(program);
     }
 
     public async Task<string?> TryAsClientAsync(CancellationToken cancellationToken)

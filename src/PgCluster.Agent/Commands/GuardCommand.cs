@@ -13,6 +13,8 @@ internal static class GuardCommand
 
     public static async Task<int> RunAsync(string dataDirectory)
     {
+        Confinement.Begin();
+        Confinement.ToOwnerOf(dataDirectory);
         await SoftwareWatchdogLoop.RunAsync(dataDirectory, Console.Error, TimeProvider.System);
         return 0;
     }

@@ -25,6 +25,7 @@ internal sealed class DaemonDirectory(ClusterConfig config)
     {
         if (IsThere)
         {
+            using var root = DaemonRights.AsRoot();
             DurableFile.Replace(File(daemon.Name, daemon.Pid, RecordSuffix), DaemonRecord.ToJson(daemon), OwnersOnly, null, flush: false);
         }
     }
@@ -33,16 +34,22 @@ internal sealed class DaemonDirectory(ClusterConfig config)
     public ClusterDaemon? Find(string daemon, int pid) => IsThere ? Read(File(daemon, pid, RecordSuffix)) : null;
 
     /// <summary>The records of running processes, and of those that failed to start or only tested the handoff.</summary>
-    public IReadOnlyList<ClusterDaemon> Read() => !IsThere || !Directory.Exists(_root)
-        ? []
-        : [
-            .. Directory.EnumerateDirectories(_root).SelectMany(Records)
-                .Where(d => IsOver(d) || new ProcessIdentity(d.Pid, d.StartTicks).IsRunning)
-        ];
+    public IReadOnlyList<ClusterDaemon> Read()
+    {
+        using var root = DaemonRights.AsRoot();
+        if (!IsThere || !Directory.Exists(_root))
+        {
+            return [];
+        }
+
+        var records = Directory.EnumerateDirectories(_root).SelectMany(Records);
+        return [.. records.Where(d => IsOver(d) || new ProcessIdentity(d.Pid, d.StartTicks).IsRunning)];
+    }
 
     /// <summary>Deletes the records and orders of a daemon's processes that have exited.</summary>
     public void Sweep(string daemon)
     {
+        using var root = DaemonRights.AsRoot();
         foreach (var gone in Records(Of(daemon)).Where(d => !new ProcessIdentity(d.Pid, d.StartTicks).IsRunning))
         {
             System.IO.File.Delete(File(gone.Name, gone.Pid, RecordSuffix));
@@ -51,12 +58,16 @@ internal sealed class DaemonDirectory(ClusterConfig config)
     }
 
     /// <summary>Writes an order for a process. The caller signals the process afterwards.</summary>
-    public void WriteOrder(ClusterDaemon daemon, DaemonOrder order) =>
+    public void WriteOrder(ClusterDaemon daemon, DaemonOrder order)
+    {
+        using var root = DaemonRights.AsRoot();
         DurableFile.Replace(File(daemon.Name, daemon.Pid, ".order"), order.ToJson(), OwnersOnly, null, flush: false);
+    }
 
     /// <summary>Takes the order that was left for a process; null when there is none.</summary>
     public DaemonOrder? TakeOrder(ClusterDaemon daemon)
     {
+        using var root = DaemonRights.AsRoot();
         var path = File(daemon.Name, daemon.Pid, ".order");
         try
         {
@@ -96,6 +107,7 @@ internal sealed class DaemonDirectory(ClusterConfig config)
 
     private static ClusterDaemon? Read(string file)
     {
+        using var root = DaemonRights.AsRoot();
         try
         {
             return DaemonRecord.FromJson(System.IO.File.ReadAllText(file));

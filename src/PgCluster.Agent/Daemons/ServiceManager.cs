@@ -70,6 +70,7 @@ internal static class ServiceManager
 
         try
         {
+            using var root = DaemonRights.AsRoot();
             using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
             socket.SendTo(Encoding.UTF8.GetBytes(what), new UnixDomainSocketEndPoint(address[0] == '@' ? '\0' + address[1..] : address));
         }

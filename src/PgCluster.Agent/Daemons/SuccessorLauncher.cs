@@ -41,6 +41,7 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
             Process process;
             try
             {
+                using var root = DaemonRights.AsRoot();
                 process = Process.Start(start)!;
             }
             catch (System.ComponentModel.Win32Exception e)

@@ -19,9 +19,9 @@ internal static class Daemon
     /// </summary>
     public static WebApplicationBuilder CreateBuilder()
     {
-        // The working directory may be inaccessible to the user, such as root's home under sudo.
+        // The working directory and the program's directory may be inaccessible to the user, such as root's home under sudo.
         var builder = WebApplication.CreateEmptyBuilder(
-            new WebApplicationOptions { ApplicationName = "pgcluster", ContentRootPath = AppContext.BaseDirectory });
+            new WebApplicationOptions { ApplicationName = "pgcluster", ContentRootPath = "/" });
         ConfigureLogs(builder.Logging);
         return builder;
     }

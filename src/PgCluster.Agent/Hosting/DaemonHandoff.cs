@@ -90,6 +90,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
                 Reason.InvalidConfiguration, "an in-place upgrade cannot be tested, because agent.handoff_directory is not set");
         }
 
+        // The directory of the handoff is root's in a daemon of root.
+        using var root = DaemonRights.AsRoot();
         var handoff = new DaemonHandoff(config, daemon, rehearses, time, logger);
         if (!handoff.Directory.IsThere)
         {
@@ -186,6 +188,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
 
         try
         {
+            using var root = DaemonRights.AsRoot();
             await (_handoff?.ReadyAsync(cancellationToken) ?? Task.CompletedTask);
             _isReady = true;
             Orders.Listen();
@@ -228,7 +231,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
             }
         }
 
-        using var stopping = stop.UnsafeRegister(_ => _handoff!.Stop(), null);
+        using var stopping = stop.UnsafeRegister(_ => Stop(), null);
         await Task.WhenAny(attempt.CameToNothing, _handoff!.UpgradeComplete);
         if (!attempt.CameToNothing.IsCompleted && _handoff.State == HandoffState.Draining)
         {
@@ -287,6 +290,12 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     }
 
     private TimeSpan DrainTimeout => Orders.DrainTimeout ?? _drainTimeout;
+
+    private void Stop()
+    {
+        using var root = DaemonRights.AsRoot();
+        _handoff!.Stop();
+    }
 
     private static void Make(string directory)
     {
@@ -381,6 +390,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         Orders.Dispose();
         if (_handoff is { } handoff)
         {
+            using var root = DaemonRights.AsRoot();
             await handoff.DisposeAsync();
         }
 

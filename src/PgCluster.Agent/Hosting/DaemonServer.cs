@@ -92,6 +92,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         var endings = App.Services.GetRequiredService<CallEndings>();
         App.Use(async (http, next) =>
         {
+            DaemonRights.Join();
             _transport.HasAsked(http.Connection.Id);
             var isStream = CallEndings.IsStream(http);
             Begin(http, isStream == true);

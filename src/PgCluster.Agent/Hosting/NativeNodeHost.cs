@@ -40,7 +40,7 @@ internal sealed partial class NativeNodeHost(
         var membership = new ClusterMembership(loaded.Config, members);
         if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } member)
         {
-            var self = MemberRule.WithOwnPaths(loaded.Config, member, directory => File.Exists(Path.Combine(directory, "PG_VERSION")));
+            var self = MemberRule.WithOwnPaths(loaded.Config, member, HasData);
             if (self != member)
             {
                 LogOwnPaths(log, member.DataDirectory, member.LogFile, self.DataDirectory, self.LogFile);
@@ -65,6 +65,13 @@ internal sealed partial class NativeNodeHost(
         await MemberWatch.WaitForChangeAsync(store, membership, loaded.Config.Agent.ProbeInterval, time, either.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return await parts.GiveIfAskedAsync(handoff, attempt, cancellationToken);
+    }
+
+    /// <summary>The user of the directory is not known yet.</summary>
+    private static bool HasData(string directory)
+    {
+        using var root = DaemonRights.AsRoot();
+        return File.Exists(Path.Combine(directory, "PG_VERSION"));
     }
 
     private static async Task LeaveAsync(NodeParts parts, bool stopServer, ILogger log)

@@ -42,6 +42,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
                 $"node {self.Name} has no data_directory; set it in the node's [[nodes]] entry") { Target = self.Name };
         }
 
+        Confinement.ToOwnerOf(self.DataDirectory);
         var options = Options(config, self);
         if (_options != options)
         {

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Peers;
+using PgCluster.Adapters.Process;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
@@ -138,9 +139,13 @@ internal sealed class NodeServices(
     {
         var program = config.Agent.Callback;
         var callback = new RoleCallback(
-            (happened, role, token) => ProgramRunner.RunCheckedAsync(
-                new(program[0], [.. program.Skip(1), happened, role, config.Name]) { MayLeaveChildren = true },
-                Reason.InvalidConfiguration, config.Roles.HookTimeout, time, token),
+            (happened, role, token) =>
+            {
+                using var rights = ConfiguredRights.ToRun(program[0]);
+                return ProgramRunner.RunCheckedAsync(
+                    new(program[0], [.. program.Skip(1), happened, role, config.Name]) { MayLeaveChildren = true },
+                    Reason.InvalidConfiguration, config.Roles.HookTimeout, time, token);
+            },
             logs.CreateLogger<RoleCallback>());
         node.Probed = callback.Observe;
         await callback.RunAsync(cancellationToken);

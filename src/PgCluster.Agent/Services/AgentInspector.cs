@@ -32,7 +32,27 @@ internal static class AgentInspector
             ("postgres.password_file", postgres.PasswordFile),
             ("postgres.bin_directory", postgres.BinDirectory.Length == 0 ? "" : PostgresBinaries.Find(null, postgres.BinDirectory)),
         ];
-        var unreadable = paths.Where(p => p.Path.Length > 0 && !PathAccess.CanRead(p.Path, null)).Select(p => $"{p.Path} ({p.Option})");
+        var unreadable = paths.Where(p => p.Path.Length > 0 && !CanRead(p.Option, p.Path)).Select(p => $"{p.Path} ({p.Option})");
         return string.Join(", ", unreadable) is { Length: > 0 } list ? $"it cannot read {list}" : null;
+    }
+
+    private static bool CanRead(string option, string path)
+    {
+        // Only a confined daemon can read more than the kernel grants it, and not what the driver or the server's programs read.
+        var isForServer = option is "postgres.ca_file" or "postgres.bin_directory";
+        if (DaemonRights.CurrentUser is null || isForServer)
+        {
+            return PathAccess.CanRead(path, null);
+        }
+
+        try
+        {
+            _ = ConfiguredFile.ReadAllBytes(path);
+            return true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
     }
 }

@@ -28,7 +28,7 @@ internal sealed class ControlledPooler : IAsyncDisposable
         _restart = new PgBouncerRestart(
             config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
         Logins = new(config, pooler, TemplateOf(config, pooler), _console, time);
-        Defects = new(pooler.Name, _console);
+        Defects = new(pooler.Name, _console, pooler.ConfigFile);
         _logger = logs.CreateLogger<ControlledPooler>();
         Keeper = new PauseLeases(pooler.Name, _console, time, logs.CreateLogger<PauseLeases>());
         var identity = new PoolerIdentity(

@@ -44,7 +44,7 @@ internal sealed class MetricsEndpoint(
         }
 
 #pragma warning disable CA5351 // A fingerprint that users compare with pgcm's; nothing rests on its strength.
-        var hash = MD5.HashData(File.ReadAllBytes(file));
+        var hash = MD5.HashData(ConfiguredFile.ReadAllBytes(file));
 #pragma warning restore CA5351
         var value = 0UL;
         for (var i = 5; i >= 0; i--)

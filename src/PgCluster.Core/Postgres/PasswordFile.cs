@@ -21,19 +21,20 @@ internal static class PasswordFile
     /// The password that libpq uses when a connection names none: PGPASSWORD, else the file's. The file is read at each call.
     /// </summary>
     /// <param name="file">Null or empty for <see cref="LibpqEnvironment.PasswordFile"/>.</param>
-    internal static string? Lookup(string? file, string host, int port, string database, string user) =>
+    /// <param name="isConfigured">False for a file that the server's user has named. See <see cref="ConfiguredFile"/>.</param>
+    internal static string? Lookup(string? file, string host, int port, string database, string user, bool isConfigured = true) =>
         Environment.GetEnvironmentVariable("PGPASSWORD") is { Length: > 0 } password
             ? password
-            : Read(file is { Length: > 0 } ? file : LibpqEnvironment.Current.PasswordFile, host, port, database, user);
+            : Read(file is { Length: > 0 } ? file : LibpqEnvironment.Current.PasswordFile, host, port, database, user, isConfigured);
 
     /// <summary>
     /// The password that a file has for a connection; null when it has none or cannot be read. A socket in its usual place is localhost.
     /// </summary>
-    internal static string? Read(string file, string host, int port, string database, string user)
+    internal static string? Read(string file, string host, int port, string database, string user, bool isConfigured = true)
     {
         try
         {
-            var lines = File.ReadAllLines(file);
+            var lines = isConfigured ? ConfiguredFile.ReadAllLines(file) : File.ReadAllLines(file);
             return (host is "/var/run/postgresql" or "/run/postgresql" ? Find(lines, "localhost", port, database, user) : null)
                 ?? Find(lines, host, port, database, user);
         }

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
 
 namespace PgCluster.Core.Process;
 
@@ -91,8 +92,27 @@ internal static partial class Posix
     }
 
     /// <summary>A link to an open file, whatever its name leads to by now.</summary>
-    internal static string PathOf(FileStream file) =>
-        FormattableString.Invariant($"/proc/self/fd/{file.SafeFileHandle.DangerousGetHandle()}");
+    internal static string PathOf(FileStream file) => PathOf(file.SafeFileHandle);
+
+    /// <inheritdoc cref="PathOf(FileStream)"/>
+    internal static string PathOf(SafeFileHandle file) => FormattableString.Invariant($"/proc/self/fd/{file.DangerousGetHandle()}");
+
+    /// <summary>Refers to a file without opening it, which has an effect on some devices.</summary>
+    internal static SafeFileHandle Pin(string path)
+    {
+        const int PathOnly = 0x200000;
+        const int CloseOnExec = 0x80000;
+        const int NoSuchFile = 2;
+        var descriptor = Open(path, PathOnly | CloseOnExec, 0);
+        if (descriptor >= 0)
+        {
+            return new SafeFileHandle(descriptor, ownsHandle: true);
+        }
+
+        var isMissing = Marshal.GetLastPInvokeError() == NoSuchFile;
+        var message = $"could not open '{path}': {Marshal.GetLastPInvokeErrorMessage()}";
+        throw isMissing ? new FileNotFoundException(message, path) : new IOException(message);
+    }
 
     /// <summary>User and group id of a file's owner.</summary>
     internal static (uint UserId, uint GroupId) GetOwner(string path)

@@ -9,6 +9,13 @@ namespace PgCluster.Core.Process;
 /// <param name="Arguments">Arguments, each as the program gets it. Never a secret: everybody can read them.</param>
 internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arguments)
 {
+    // The beginnings of the variables that the C library ignores in a setuid program, because they make it load or write files.
+    private static readonly string[] LibraryVariables =
+    [
+        "LD_", "GCONV_PATH", "GETCONF_DIR", "GLIBC_TUNABLES", "HOSTALIASES", "LOCALDOMAIN", "LOCPATH", "MALLOC_", "NIS_PATH", "NLSPATH",
+        "RESOLV_HOST_CONF", "RES_OPTIONS", "TZDIR",
+    ];
+
     /// <summary>Variables added to this process's own; null takes one away.</summary>
     public IReadOnlyDictionary<string, string?> Environment { get; init; } = new Dictionary<string, string?>();
 
@@ -24,7 +31,7 @@ internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arg
     /// <summary>True when exit code 0 is all that counts: the output, which a child may keep open, is then not waited for.</summary>
     public bool MayLeaveChildren { get; init; }
 
-    /// <summary>Who to run it as; null for this process's own user. Only root can name another.</summary>
+    /// <summary>Who to run it as; null for the user that the caller acts as. Only root can name another.</summary>
     public OsAccount? Account { get; init; }
 
     /// <summary>Its nice value, relative to this process's; below 0 it runs ahead of others, which only root can ask for.</summary>
@@ -32,7 +39,15 @@ internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arg
 
     internal ProcessStartInfo ToStartInfo()
     {
-        var (fileName, arguments) = Account?.Wrap(FileName, Arguments) ?? (FileName, Arguments);
+        var (fileName, arguments) = (FileName, Arguments);
+        var deferred = Environment.Where(variable => variable.Value is not null && WouldSteerRoot(variable.Key)).ToList();
+        if (deferred.Count > 0)
+        {
+            arguments = [.. deferred.Select(variable => $"{variable.Key}={variable.Value}"), fileName, .. arguments];
+            fileName = "/usr/bin/env";
+        }
+
+        (fileName, arguments) = Account?.Wrap(fileName, arguments) ?? (fileName, arguments);
         if (Niceness != 0)
         {
             (fileName, arguments) = ("nice", ["-n", Niceness.ToString(CultureInfo.InvariantCulture), fileName, .. arguments]);
@@ -59,7 +74,7 @@ internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arg
             start.Environment["HOME"] = home;
         }
 
-        foreach (var (name, value) in Environment)
+        foreach (var (name, value) in Environment.Except(deferred))
         {
             if (value is null)
             {
@@ -72,5 +87,15 @@ internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arg
         }
 
         return start;
+    }
+
+    /// <summary>
+    /// nice and setpriv still run as root, so such a variable is set after them. A restarted PgBouncer gets the environment of its
+    /// predecessor, which that process's user has chosen.
+    /// </summary>
+    private bool WouldSteerRoot(string variable)
+    {
+        var findsSetpriv = variable == "PATH" && Niceness != 0;
+        return Account is not null && (findsSetpriv || LibraryVariables.Any(name => variable.StartsWith(name, StringComparison.Ordinal)));
     }
 }

@@ -97,9 +97,13 @@ internal static class ProgramRunner
 
     internal static OsProcess Start(ProgramCommand command)
     {
+        var start = (command with { Account = command.Account ?? DaemonRights.CurrentUser }).ToStartInfo();
+
+        // A child inherits the groups of the thread that starts it.
+        using var root = DaemonRights.AsRoot();
         try
         {
-            return OsProcess.Start(command.ToStartInfo())
+            return OsProcess.Start(start)
                 ?? throw new PgClusterException(Reason.MissingProgram, $"could not start '{command.FileName}'");
         }
         catch (Win32Exception e)

@@ -121,6 +121,43 @@ public sealed class RootTests : IAsyncDisposable
     }
 
     [Fact]
+    public void A_link_in_place_of_the_data_directory_makes_a_daemon_neither_root_nor_another_user()
+    {
+        var other = OsAccount.Find("nobody")!;
+        var others = Directory.CreateDirectory(Path.Combine(_roots, "other")).FullName;
+        other.Own(others);
+        var toRoots = Directory.CreateSymbolicLink(Path.Combine(_lab.Root, "one"), _roots).FullName;
+        var toOthers = Directory.CreateSymbolicLink(Path.Combine(_lab.Root, "two"), others).FullName;
+        PostgresLab.Account!.Own(toOthers);
+
+        Assert.Equal(other, PathControl.FindUserOf(others, PostgresLab.Account));
+        Assert.Equal(PostgresLab.Account, PathControl.FindUserOf(toRoots, PostgresLab.Account));
+        Assert.Equal(PostgresLab.Account, PathControl.FindUserOf(toOthers, PostgresLab.Account));
+    }
+
+    /// <summary>A restarted PgBouncer gets the environment of the user's process.</summary>
+    [Fact]
+    public async Task The_environment_of_a_program_of_the_user_does_not_apply_while_it_is_still_root()
+    {
+        var setpriv = Path.Combine(_lab.Root, "setpriv");
+        DurableFile.Write(setpriv, $"#!/bin/sh\n: >{_roots}/ran\n", UnixFileMode.UserRead | UnixFileMode.UserExecute, PostgresLab.Account);
+        var command = new ProgramCommand("/bin/sh", ["-c", "echo $PATH $LD_DEBUG"])
+        {
+            Account = PostgresLab.Account,
+            Niceness = 1,
+            Environment = new Dictionary<string, string?>
+            {
+                ["PATH"] = _lab.Root, ["LD_DEBUG"] = "files", ["LD_DEBUG_OUTPUT"] = Path.Combine(_roots, "debug"),
+            },
+        };
+
+        var result = await ProgramRunner.RunAsync(command, TimeSpan.FromMinutes(1), TimeProvider.System, Token);
+
+        AssertUntouched();
+        Assert.Contains($"{_lab.Root} files\n", result.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_directory_of_the_user_is_emptied_with_the_privileges_of_that_user()
     {
         var users = Path.Combine(_lab.Root, "site");

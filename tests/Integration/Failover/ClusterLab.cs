@@ -157,6 +157,9 @@ public class ClusterLab : IAsyncLifetime
         _pids[name] = process.Id;
     }
 
+    /// <summary>Makes <see cref="StartAgainAsync"/> start a daemon as root. The caller must then stop it.</summary>
+    internal void GiveToRoot(string name) => _commands[name] = _commands[name] with { Account = null };
+
     /// <summary>Records a daemon's active process when that is not the last one started.</summary>
     internal void Runs(string name, ProcessIdentity process) => _pids[name] = process.Pid;
 

@@ -78,9 +78,14 @@ internal sealed class UpstreamLink
         return new(
             _options with { Password = Password(Superuser, _database.Name) }, Upstream with { Port = port, Slot = null },
             replication.ToString(), _database);
+    }
 
-        string? Password(ConnectionInfo info, string database) =>
-            PasswordOf(info) ?? PasswordFile.Lookup(info["passfile"], Upstream.Host, Upstream.Port, database, info["user"] ?? "");
+    /// <summary>The server's user can name any password file in primary_conninfo.</summary>
+    private string? Password(ConnectionInfo info, string database)
+    {
+        var file = info["passfile"];
+        var isConfigured = string.IsNullOrEmpty(file) || file == _options.PassFile;
+        return PasswordOf(info) ?? PasswordFile.Lookup(file, Upstream.Host, Upstream.Port, database, info["user"] ?? "", isConfigured);
     }
 
     /// <summary>
@@ -247,8 +252,7 @@ internal sealed class UpstreamLink
             Host = Upstream.Host,
             Port = Upstream.Port,
             Username = info["user"],
-            Password = PasswordOf(info)
-                ?? PasswordFile.Lookup(info["passfile"], Upstream.Host, Upstream.Port, database, info["user"] ?? ""),
+            Password = Password(info, database),
             Passfile = PasswordFile.None,
             Database = database,
             ApplicationName = PostgresConnection.ApplicationName,

@@ -24,7 +24,8 @@ internal static partial class DaemonCommand
             try
             {
                 var loaded = ConfigurationOptions.Load(parsed);
-                Warn(loaded.Config);
+                Warn(loaded);
+                Confinement.Begin();
                 return await run(parsed, loaded, parsed.GetValue(Rehearses), cancellationToken);
             }
             catch (RehearsedException)
@@ -51,16 +52,11 @@ internal static partial class DaemonCommand
 
     public static bool Is(Command command) => command.Options.Contains(Rehearses);
 
-    private static void Warn(ClusterConfig config)
+    private static void Warn(LoadedConfig loaded)
     {
+        var config = loaded.Config;
         var warnings = AccessCheckup.Run(config, SecretFile.FindOpen(config)).Where(check => check.Status != CheckStatus.Passed).ToList();
-        if (OsAccount.IsRoot)
-        {
-            warnings.Add(new(
-                "Root", CheckStatus.Warning, "this daemon runs as root, so an attacker who compromises it gains root privileges",
-                "run it as the operating system user of PostgreSQL or PgBouncer, as the systemd units do"));
-        }
-
+        warnings.AddRange(Confinement.Check(loaded));
         if (warnings.Count > 0)
         {
             using var logs = Daemon.CreateLogs();

@@ -1,0 +1,74 @@
+using System.Runtime.InteropServices;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Agent.Daemons;
+
+/// <summary>Chooses the user that a daemon of root acts as. See <see cref="DaemonRights"/>.</summary>
+internal static class Confinement
+{
+    /// <summary>Call it in the method whose flow runs the daemon. The user is postgres until a data directory names another.</summary>
+    public static void Begin()
+    {
+        DaemonRights.Begin();
+        if (DaemonRights.IsActive)
+        {
+            To(DebianCluster.Account);
+        }
+    }
+
+    public static void ToOwnerOf(string dataDirectory)
+    {
+        if (DaemonRights.IsActive)
+        {
+            using var root = DaemonRights.AsRoot();
+            To(PathControl.FindUserOf(dataDirectory, DebianCluster.Account));
+        }
+    }
+
+    /// <summary>The warnings for a daemon's start.</summary>
+    public static IEnumerable<PreflightCheck> Check(LoadedConfig loaded)
+    {
+        if (!OsAccount.IsRoot)
+        {
+            return [];
+        }
+
+        List<PreflightCheck> warnings =
+        [
+            new(
+                "Root", CheckStatus.Warning, "this daemon runs as root, so an attacker who compromises it gains root privileges",
+                "run it as the operating system user of PostgreSQL or PgBouncer, as the systemd units do"),
+        ];
+        string?[] trusted = [loaded.File, Environment.ProcessPath, loaded.Config.Agent.HandoffDirectory];
+        foreach (var path in trusted.OfType<string>().Where(path => path.Length > 0))
+        {
+            // A directory counts as changeable if the user can replace a name in it.
+            var entry = Directory.Exists(path) ? Path.Combine(path, loaded.Config.Name) : path;
+            if (DebianCluster.Account is { } user && PathControl.CanChange(user, entry))
+            {
+                warnings.Add(new(
+                    "Root", CheckStatus.Warning, $"the user {user.Name} can change {path}, and thereby become root",
+                    "make that path and its directories writable only by root"));
+            }
+        }
+
+        return warnings;
+    }
+
+    private static void To(OsAccount? user)
+    {
+        if (user is not null && CanLoadAssemblies(user))
+        {
+            DaemonRights.Confine(user);
+        }
+    }
+
+    /// <summary>A build that is not native loads its assemblies on first use. The released program has none.</summary>
+    private static bool CanLoadAssemblies(OsAccount user)
+    {
+        var assembly = Path.Combine(AppContext.BaseDirectory, "pgcluster.dll");
+        return !File.Exists(assembly)
+            || (PathAccess.CanRead(assembly, user) && PathAccess.CanRead(RuntimeEnvironment.GetRuntimeDirectory(), user));
+    }
+}
