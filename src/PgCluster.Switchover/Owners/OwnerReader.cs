@@ -17,9 +17,14 @@ internal static class OwnerReader
     private const string Begin = "SAVEPOINT pgcluster_read";
 
     private const string Possibility = $"""
-        {Begin}; SELECT CASE WHEN current_setting('transaction_read_only') = 'off' THEN 'possible'
+        SELECT CASE WHEN current_setting('transaction_read_only') = 'off' THEN 'possible'
           WHEN {CodeOwner.AnyInDatabase} THEN 'impossible' ELSE 'unnecessary' END
         """;
+
+    /// <summary>False for a superuser's read-only transaction, as on a standby, in a database with objects of ordinary roles.</summary>
+    internal static async Task<bool> IsPossibleAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
+        !Sql.IsSuperuser(connection)
+        || await Sql.ScalarAsync(connection, Possibility, cancellationToken).ConfigureAwait(false) != "impossible";
 
     /// <summary>Reads the rows of a query.</summary>
     /// <param name="connection">In a transaction. A superuser's must not be read-only.</param>
@@ -117,7 +122,7 @@ internal static class OwnerReader
             return false;
         }
 
-        var protection = await Sql.ScalarAsync(connection, Possibility, cancellationToken).ConfigureAwait(false);
+        var protection = await Sql.ScalarAsync(connection, $"{Begin}; {Possibility}", cancellationToken).ConfigureAwait(false);
         if (protection == "impossible")
         {
             throw new PgClusterException(

@@ -71,10 +71,11 @@ internal static class CopyVerifier
             {
                 await Task.WhenAll(Sql.ExecuteAsync(one, Pins, stop.Token), Sql.ExecuteAsync(other, Pins, stop.Token))
                     .ConfigureAwait(false);
+                var isOnServers = await OwnerReader.IsPossibleAsync(one, stop.Token).ConfigureAwait(false)
+                    && await OwnerReader.IsPossibleAsync(other, stop.Token).ConfigureAwait(false);
                 while (open.TryDequeue(out var table))
                 {
-                    var sql = Statement(table, mode);
-                    var both = await Task.WhenAll(DigestAsync(one, sql, stop.Token), DigestAsync(other, sql, stop.Token))
+                    var both = await Task.WhenAll(ReadAsync(one, table, isOnServers), ReadAsync(other, table, isOnServers))
                         .ConfigureAwait(false);
                     found.Add((table, both[0], both[1]));
                 }
@@ -87,6 +88,17 @@ internal static class CopyVerifier
                 await stop.CancelAsync().ConfigureAwait(false);
                 throw;
             }
+        }
+
+        async Task<Digest> ReadAsync(NpgsqlConnection connection, SwitchoverTable table, bool isOnServer)
+        {
+            if (isOnServer)
+            {
+                return await DigestAsync(connection, Statement(table, mode), stop.Token).ConfigureAwait(false);
+            }
+
+            var (rows, sum) = await StreamedDigest.ReadAsync(connection, table, stop.Token).ConfigureAwait(false);
+            return new Digest(rows, rows, Invariant($"{sum}"));
         }
     }
 

@@ -1,0 +1,54 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>
+/// Counts and sums a table's rows in the client. A standby cannot create what <see cref="OwnerReader"/> needs, but the COPY of a table
+/// plans no query and refuses a view, so it runs no code of the owner.
+/// </summary>
+internal static class StreamedDigest
+{
+    private const int BufferBytes = 1 << 16;
+
+    /// <summary>The sum does not depend on the order of the rows.</summary>
+    /// <param name="connection">In a transaction.</param>
+    internal static async Task<(long Rows, ulong Sum)> ReadAsync(
+        NpgsqlConnection connection, SwitchoverTable table, CancellationToken cancellationToken)
+    {
+        var columns = string.Join(", ", table.CopiedColumns.Select(c => TableName.Quote(c.Name)));
+        var from = columns.Length > 0 ? $"{table.Name.Sql} ({columns})" : table.Name.Sql;
+        var copy = $"COPY {from} TO STDOUT (ENCODING {TableName.Literal(Sql.EncodingOf(connection))})";
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        long rows = 0;
+        ulong sum = 0;
+        await SwitchoverSession.LetGoAsync(connection, CopyAsync, cancellationToken).ConfigureAwait(false);
+        return (rows, sum);
+
+        async Task CopyAsync()
+        {
+            var stream = (await connection.BeginTextExportAsync(copy, cancellationToken).ConfigureAwait(false)).BaseStream;
+            await using var guard = stream.ConfigureAwait(false);
+            var buffer = new byte[BufferBytes];
+            while (await stream.ReadAsync(buffer, cancellationToken).ConfigureAwait(false) is > 0 and var count)
+            {
+                Add(buffer.AsSpan(0, count));
+            }
+        }
+
+        // COPY escapes the line breaks within a row.
+        void Add(ReadOnlySpan<byte> text)
+        {
+            while (text.IndexOf((byte)'\n') is >= 0 and var end)
+            {
+                hash.AppendData(text[..end]);
+                sum = unchecked(sum + BinaryPrimitives.ReadUInt64LittleEndian(hash.GetHashAndReset()));
+                rows++;
+                text = text[(end + 1)..];
+            }
+
+            hash.AppendData(text);
+        }
+    }
+}
