@@ -28,8 +28,8 @@ internal sealed class DatabaseComparison(SwitchoverDatabases databases, Switchov
             List<DatabaseDifference> found = [];
             foreach (var pair in DefinitionRules.Differing(sides[0].Where(IsCompared), sides[1].Where(IsCompared)))
             {
-                var isOnlyPrintedDifferently = pair.DiffersInCodeOnly && owners.RoleFor(pair.Either) is { } role
-                    && await Reprinter.AreEqualAsync(target, pair, role, cancellationToken).ConfigureAwait(false);
+                var isOnlyPrintedDifferently = pair.DiffersInCodeOnly
+                    && await Reprinter.AreEqualAsync(target, pair, owners.RoleFor(pair.Either), cancellationToken).ConfigureAwait(false);
                 if (!isOnlyPrintedDifferently)
                 {
                     found.Add(new(pair.Either.Kind, pair.Either.Name, pair.Source?.Text, pair.Target?.Text));

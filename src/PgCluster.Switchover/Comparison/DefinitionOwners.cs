@@ -19,7 +19,7 @@ internal sealed class DefinitionOwners(DefinitionOwners.Side source, DefinitionO
         return new DefinitionOwners(ours, theirs, Sql.IsSuperuser(target));
     }
 
-    /// <summary>The role as SQL; null if an ordinary role wrote the source's text, and the target has no role to parse it safely.</summary>
+    /// <summary>The role as SQL; null if an ordinary role wrote the source's text, and no such role owns the target's object.</summary>
     internal string? RoleFor(Definition definition)
     {
         if (!isSuperuser)
@@ -33,12 +33,7 @@ internal sealed class DefinitionOwners(DefinitionOwners.Side source, DefinitionO
             return theirs;
         }
 
-        if (target.IsOrdinary(ours))
-        {
-            return ours;
-        }
-
-        return source.IsOrdinary(ours) ? null : SessionRole;
+        return source.IsOrdinary(ours) || target.IsOrdinary(ours) ? null : SessionRole;
     }
 
     private static async Task<Side> ReadAsync(

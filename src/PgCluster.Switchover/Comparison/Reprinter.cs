@@ -24,16 +24,20 @@ internal static class Reprinter
 
     /// <summary>False also when a text cannot be parsed.</summary>
     /// <param name="connection">In a transaction that may write. Nothing remains of the call.</param>
-    /// <param name="role">Parses the texts, as SQL. Reading a literal can run the checks of a domain.</param>
+    /// <param name="role">
+    /// Parses the texts, as SQL; null for a new role that can only look up names. Reading a literal can run the checks of a domain.
+    /// </param>
     internal static async Task<bool> AreEqualAsync(
-        NpgsqlConnection connection, DefinitionPair pair, string role, CancellationToken cancellationToken) =>
+        NpgsqlConnection connection, DefinitionPair pair, string? role, CancellationToken cancellationToken) =>
         await ReprintAsync(connection, pair.Source!, role, cancellationToken).ConfigureAwait(false) is { } source
         && source == await ReprintAsync(connection, pair.Target!, role, cancellationToken).ConfigureAwait(false);
 
     private static async Task<string?> ReprintAsync(
-        NpgsqlConnection connection, Definition definition, string role, CancellationToken cancellationToken)
+        NpgsqlConnection connection, Definition definition, string? role, CancellationToken cancellationToken)
     {
         var (before, text, print) = Recipe(definition);
+        var parser = role ?? $"{ParserName}_{Guid.NewGuid():n}";
+        var creation = role is null ? NewRole(parser, definition) : "";
         try
         {
             // The first pass may still change the text, the second gives its final form.
@@ -42,7 +46,8 @@ internal static class Reprinter
                 // EXECUTE keeps the driver from splitting the text at its semicolons.
                 var body = $"EXECUTE {TableName.Literal(before + text)}; RETURN ({print})";
                 var sql = $"""
-                    SAVEPOINT reprint; SET LOCAL check_function_bodies = off; {OwnerReader.Definition(Parser, role, "text", body)};
+                    SAVEPOINT reprint; SET LOCAL check_function_bodies = off;
+                    {creation} {OwnerReader.Definition(Parser, parser, "text", body)};
                     DO {TableName.Literal(AllowTemporaryObjects)}; SELECT {Parser}; ROLLBACK TO reprint; RELEASE reprint
                     """;
                 text = await Sql.ScalarAsync<string>(connection, sql, cancellationToken).ConfigureAwait(false);
@@ -56,6 +61,21 @@ internal static class Reprinter
             await Sql.ExecuteAsync(connection, "ROLLBACK TO reprint; RELEASE reprint", cancellationToken).ConfigureAwait(false);
             return null;
         }
+    }
+
+    // LIKE needs SELECT on the table of a rule.
+    private static string NewRole(string role, Definition definition)
+    {
+        var schemas = $"""
+            DECLARE name regnamespace;
+            BEGIN
+              FOR name IN SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_' AND NOT has_schema_privilege('{role}', oid, 'USAGE') LOOP
+                EXECUTE format('GRANT USAGE ON SCHEMA %s TO {role}', name);
+              END LOOP;
+            END
+            """;
+        var table = definition.Kind == "rule" ? $"GRANT SELECT ON {definition.Scope} TO {role};" : "";
+        return $"CREATE ROLE {role}; DO {TableName.Literal(schemas)}; {table}";
     }
 
     /// <summary>

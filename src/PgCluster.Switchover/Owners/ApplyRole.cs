@@ -3,8 +3,8 @@ using Npgsql;
 namespace PgCluster.Switchover;
 
 /// <summary>
-/// Gives a superuser's subscription to an unprivileged role. An apply worker logs in as the subscription's owner. Before PostgreSQL 16, or
-/// with run_as_owner, it also runs the checks, index expressions and triggers of the tables as that role.
+/// Gives a superuser's subscription to a temporary role. An apply worker logs in as the subscription's owner, so the application's own role
+/// would stop it when it is locked out. Before PostgreSQL 16, or with run_as_owner, the worker also runs the tables' code as that role.
 /// </summary>
 internal static class ApplyRole
 {
@@ -14,16 +14,6 @@ internal static class ApplyRole
     private const string Guard = $"{RefusalTriggers.Name}_apply";
     private const string GuardFunction = $"{CatalogReader.OwnSchema}.refuse_apply_ddl()";
 
-    // The first choice is the owner of the tables, if it can log in and write all of them.
-    private const string ChooseOwner = """
-        SELECT rolname INTO worker FROM pg_roles r
-        WHERE owners = ARRAY[r.oid] AND rolcanlogin AND has_database_privilege(r.oid, current_database(), 'CONNECT')
-          AND current_setting('server_version_num')::int < 160000 AND to_regrole('@name') IS NULL
-          AND NOT EXISTS (SELECT FROM pg_class WHERE oid = ANY (tables) AND oid <> '@marker'::regclass AND (relowner <> r.oid
-            OR relforcerowsecurity OR NOT has_schema_privilege(r.oid, relnamespace, 'USAGE')
-            OR EXISTS (SELECT FROM unnest(privileges) AS p WHERE NOT has_table_privilege(r.oid, pg_class.oid, p))));
-        """;
-
     // A role's own setting overrides that of the database, which its owner controls. The connection limit applies to clients, and not to
     // workers.
     private const string NewRole = """
@@ -32,37 +22,54 @@ internal static class ApplyRole
         COMMENT ON ROLE @name IS 'Applies the changes of a PgCluster database move, and is dropped with its subscription';
         """;
 
-    // Otherwise a new role gets what it lacks. It becomes a member of the owner only if there is just one, so that no owner's code can act
-    // as another owner.
+    // The role is a member of the principal, if there is one. It starts again from nothing when that has changed.
     private const string CreateRole = $"""
-        worker := '@name';
+        IF to_regrole('@name') IS NOT NULL
+          AND member_of IS DISTINCT FROM (SELECT min(roleid) FROM pg_auth_members WHERE member = to_regrole('@name')) THEN
+          ALTER SUBSCRIPTION @name OWNER TO CURRENT_USER;
+          DROP OWNED BY @name;
+          DROP ROLE @name;
+        END IF;
         IF to_regrole('@name') IS NULL THEN
           {NewRole}
-          IF cardinality(owners) = 1 THEN
-            EXECUTE format('GRANT %s TO @name', owners[1]::regrole);
+          IF member_of IS NOT NULL THEN
+            EXECUTE format('GRANT %s TO @name', member_of::regrole);
           END IF;
         END IF;
         ALTER ROLE @name NOSUPERUSER;
-        IF EXISTS (SELECT FROM pg_class
-          WHERE oid = ANY (tables) AND relrowsecurity AND (relforcerowsecurity OR NOT pg_has_role(worker, relowner, 'USAGE'))) THEN
+        worker := to_regrole('@name');
+        IF EXISTS (SELECT FROM pg_class WHERE relrowsecurity
+          AND (reads_all OR (oid = ANY (moved) AND (relforcerowsecurity OR NOT pg_has_role(worker, relowner, 'USAGE'))))) THEN
           ALTER ROLE @name BYPASSRLS;
         END IF;
         """;
 
-    private const string Grants = """
-        SELECT format('GRANT CONNECT ON DATABASE %I', current_database())
-          WHERE NOT has_database_privilege(worker, current_database(), 'CONNECT')
-        UNION SELECT 'GRANT USAGE ON SCHEMA ' || relnamespace::regnamespace FROM pg_class
-          WHERE oid = ANY (tables) AND NOT has_schema_privilege(worker, relnamespace, 'USAGE')
-        UNION SELECT format('GRANT %s ON %s', p, id::regclass) FROM unnest(tables) AS id, unnest(privileges) AS p
-          WHERE NOT has_table_privilege(worker, id, p)
-        UNION SELECT 'GRANT EXECUTE ON FUNCTION ' || used.refobjid::regprocedure
-          FROM pg_depend part JOIN pg_depend used USING (classid, objid)
-          WHERE part.refclassid = 'pg_class'::regclass AND part.refobjid = ANY (tables) AND part.deptype IN ('a', 'i')
-            AND classid <> 'pg_trigger'::regclass AND CASE WHEN used.refclassid = 'pg_proc'::regclass
-              THEN has_function_privilege((SELECT relowner FROM pg_class WHERE oid = part.refobjid), used.refobjid, 'EXECUTE')
-                AND NOT has_function_privilege(worker, used.refobjid, 'EXECUTE') END
+    // What the worker itself needs is granted directly, so that it outlasts a REVOKE from the application. Without a principal only the
+    // functions of superusers run, and these may read anything.
+    private const string Grants = $"""
+        SELECT what FROM (
+            SELECT format('CONNECT ON DATABASE %I', datname), datacl FROM pg_database WHERE datname = current_database()
+            UNION ALL SELECT 'USAGE ON SCHEMA ' || oid::regnamespace, nspacl FROM pg_namespace
+              WHERE oid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (moved))
+                OR (reads_all AND nspname !~ '^pg_' AND NOT has_schema_privilege(worker, oid, 'USAGE'))
+            UNION ALL SELECT 'SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON ' || oid::regclass, relacl FROM pg_class WHERE oid = ANY (moved)
+          ) AS needed (what, acl) WHERE NOT EXISTS (SELECT FROM aclexplode(acl) WHERE grantee = worker
+            AND privilege_type = CASE WHEN what ~ '^SELECT' THEN 'TRUNCATE' ELSE split_part(what, ' ', 1) END)
+        UNION SELECT 'USAGE ON SEQUENCE ' || s.oid::regclass
+          FROM pg_attrdef a JOIN pg_depend ON (classid, objid) = (a.tableoid, a.oid) JOIN pg_class t ON t.oid = adrelid
+            JOIN pg_class s ON (s.tableoid, s.oid) = (refclassid, refobjid)
+          WHERE member_of IS NULL AND adrelid = ANY (moved) AND CASE WHEN s.relkind = 'S'
+            THEN has_sequence_privilege(t.relowner, s.oid, 'USAGE') AND NOT has_sequence_privilege(worker, s.oid, 'USAGE') END
+        UNION SELECT 'SELECT ON ' || c.oid::regclass FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+          WHERE reads_all AND relkind IN ('r', 'p', 'v', 'm', 'f') AND c.oid >= 16384 AND c.oid <> ALL (moved) AND relpersistence <> 't'
+            AND nspname <> '{CatalogReader.OwnSchema}' AND NOT has_table_privilege(worker, c.oid, 'SELECT')
+        UNION SELECT 'EXECUTE ON FUNCTION ' || oid::regprocedure FROM pg_proc
+          WHERE member_of IS NULL AND prokind = 'f' AND (oid = ANY (called) OR (reads_all AND {IsWritten}))
+            AND NOT has_function_privilege(worker, oid, 'EXECUTE')
         """;
+
+    // Holds for a function that is neither the system's nor in C.
+    private const string IsWritten = "oid >= 16384 AND probin IS NULL";
 
     // The subscription's owner could make the server connect elsewhere with its password file. A new role's objects would outlive it.
     private const string CreateGuard = $"""
@@ -80,34 +87,21 @@ internal static class ApplyRole
 
     // Before PostgreSQL 16 only a superuser can be given a subscription. No other transaction sees the role as one.
     private const string Demote = $"""
-        DECLARE
-          tables oid[] := ARRAY (SELECT to_regclass(name) FROM unnest(@tables) AS name WHERE to_regclass(name) IS NOT NULL);
-          owners oid[] := ARRAY (SELECT DISTINCT relowner FROM pg_class c JOIN pg_roles r ON r.oid = relowner
-            WHERE c.oid = ANY (tables) AND NOT rolsuper);
-          privileges text[] := ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'TRUNCATE'];
-          worker name;
-          sql text;
-        BEGIN
-          IF NOT {CodeOwner.AnyInDatabase} THEN
-            RETURN;
-          END IF;
-          {ChooseOwner}
-          IF worker IS NULL THEN
-            {CreateRole}
-          END IF;
-          FOR sql IN {Grants} LOOP
-            EXECUTE format('%s TO %I', sql, worker);
-          END LOOP;
-          IF to_regprocedure('{GuardFunction}') IS NULL THEN
-            {CreateGuard}
-          END IF;
-          IF current_setting('server_version_num')::int >= 160000 THEN
-            EXECUTE 'ALTER SUBSCRIPTION @name SET (password_required = false)';
-          END IF;
-          IF NOT EXISTS (SELECT FROM pg_subscription WHERE subname = '@name' AND pg_get_userbyid(subowner) = worker) THEN
-            EXECUTE format('ALTER ROLE %1$I SUPERUSER; ALTER SUBSCRIPTION @name OWNER TO %1$I; ALTER ROLE %1$I NOSUPERUSER', worker);
-          END IF;
-        END
+        {CreateRole}
+        FOR sql IN {Grants} LOOP
+          EXECUTE format('GRANT %s TO @name', sql);
+        END LOOP;
+        IF to_regprocedure('{GuardFunction}') IS NULL THEN
+          {CreateGuard}
+        END IF;
+        IF current_setting('server_version_num')::int >= 160000 THEN
+          EXECUTE 'ALTER SUBSCRIPTION @name SET (password_required = false)';
+        END IF;
+        IF NOT EXISTS (SELECT FROM pg_subscription WHERE subname = '@name' AND subowner = worker) THEN
+          ALTER ROLE @name SUPERUSER;
+          ALTER SUBSCRIPTION @name OWNER TO @name;
+          ALTER ROLE @name NOSUPERUSER;
+        END IF;
         """;
 
     // From PostgreSQL 16 on, a superuser's worker confines the code of a table to the table's owner. With ALTER DATABASE SET role, the
@@ -135,48 +129,62 @@ internal static class ApplyRole
     internal static bool IsOne(string role) => System.Text.RegularExpressions.Regex.IsMatch(role, Pattern);
 
     /// <summary>
-    /// Whether a subscription must apply as its own owner. From PostgreSQL 16 on a worker otherwise applies as each table's owner. It then
-    /// refuses a table that forces row security, and runs the types and functions that a superuser's table uses as that superuser.
+    /// Returns whether a subscription must apply as its own owner. A superuser's then gets its <see cref="WorkerGuard"/>, which may wait.
     /// </summary>
-    internal static async Task<bool> IsNeededAsync(
-        NpgsqlConnection subscriber, IEnumerable<string> tables, CancellationToken cancellationToken)
+    /// <param name="name">The subscription's name, which needs no quotes.</param>
+    /// <param name="tables">A query of the oids of the application's tables.</param>
+    internal static async Task<bool> PrepareAsync(
+        NpgsqlConnection subscriber, string name, string tables, TimeProvider time, CancellationToken cancellationToken)
     {
-        const string Forced = "SELECT EXISTS (SELECT FROM pg_class WHERE relforcerowsecurity)";
-        const string OfSuperusers = $"""
-            SELECT name FROM unnest(@names) AS name JOIN pg_class c ON c.oid = to_regclass(name) JOIN pg_roles r ON r.oid = relowner
-            WHERE rolsuper AND {CodeOwner.AnyInDatabase}
-            """;
-        if (subscriber.PostgreSqlVersion.Major < 16
-            || await Sql.ScalarAsync<bool>(subscriber, Forced, cancellationToken).ConfigureAwait(false))
-        {
-            return true;
-        }
-
+        var major = subscriber.PostgreSqlVersion.Major;
         if (!Sql.IsSuperuser(subscriber))
         {
-            return false;
+            const string Forced = "SELECT EXISTS (SELECT FROM pg_class WHERE relforcerowsecurity)";
+            return major < 16 || await Sql.ScalarAsync<bool>(subscriber, Forced, cancellationToken).ConfigureAwait(false);
         }
 
-        foreach (var table in await Sql.QueryAsync(
-            subscriber, OfSuperusers, row => row.GetString(0), cancellationToken, ("names", tables.ToArray())).ConfigureAwait(false))
+        var found = await Sql.QueryAsync(subscriber, WorkerCode.Query(tables), WorkerCode.Read, cancellationToken).ConfigureAwait(false);
+        var code = found[0];
+        if (code.AppliesAsOneRole(major) && code.NeedsGuard)
         {
-            if (await CodeOwner.FindAsync(subscriber, table, cancellationToken).ConfigureAwait(false) is not null)
-            {
-                return true;
-            }
+            await WorkerGuard.InstallAsync(subscriber, name, tables, time, cancellationToken).ConfigureAwait(false);
         }
 
-        return false;
+        return code.AppliesAsOneRole(major);
     }
 
     /// <summary>A statement for the transaction that creates or enables the subscription. It can be repeated.</summary>
-    /// <param name="name">The subscription's name, which needs no quotes.</param>
-    /// <param name="tables">The tables that it writes to, as SQL.</param>
-    internal static string Assignment(string name, IEnumerable<string> tables)
+    /// <inheritdoc cref="PrepareAsync" path="/param"/>
+    /// <param name="isRunning">True if the subscription is enabled already. A refusal would then only prevent a rollback.</param>
+    internal static string Assignment(string name, string tables, bool isRunning)
     {
-        var code = Demote.Replace("@name", name, StringComparison.Ordinal)
-            .Replace("@marker", LogicalLink.MarkerTable, StringComparison.Ordinal)
-            .Replace("@tables", Sql.TextArray(tables), StringComparison.Ordinal);
+        var code = $"""
+            DECLARE
+              moved oid[];
+              called oid[];
+              member_of oid;
+              worker oid;
+              reads_all boolean;
+              exposed text;
+              sql text;
+            BEGIN
+              IF NOT {CodeOwner.AnyInDatabase} THEN
+                RETURN;
+              END IF;
+              {WorkerGuard.TakeTurns};
+              {WorkerCode.With(tables, "true")}
+              SELECT ARRAY (SELECT oid FROM tables) || '{LogicalLink.MarkerTable}'::regclass::oid,
+                ARRAY (SELECT id FROM reached WHERE kind = 'function' AND has_function_privilege(writer, id, 'EXECUTE')), (TABLE principal),
+                (SELECT string_agg({WorkerCode.Label}, ', ') FROM authors WHERE author NOT IN (TABLE principal))
+              INTO moved, called, member_of, exposed;
+              IF exposed IS NOT NULL AND {(isRunning ? "false" : "true")} THEN
+                RAISE insufficient_privilege USING MESSAGE = '{WorkerCode.Refusal}: ' || exposed
+                  || ' -- remove that code from this database, or complete or reset the move and use -Engine Changelog';
+              END IF;
+              reads_all := member_of IS NULL AND EXISTS (SELECT FROM pg_proc WHERE oid = ANY (called) AND {IsWritten});
+              {Demote.Replace("@name", name, StringComparison.Ordinal)}
+            END
+            """;
         return $"DO {TableName.Literal(code)}";
     }
 
@@ -184,5 +192,6 @@ internal static class ApplyRole
     internal static string Shielding(string name) => $"DO {TableName.Literal(Shield.Replace("@name", name, StringComparison.Ordinal))}";
 
     /// <summary>A statement that drops the role of a subscription that no longer exists, if it had one.</summary>
-    internal static string Removal(string name) => $"DO {TableName.Literal(Drop.Replace("@name", name, StringComparison.Ordinal))}";
+    internal static string Removal(string name) =>
+        $"{WorkerGuard.Removal}; DO {TableName.Literal(Drop.Replace("@name", name, StringComparison.Ordinal))}";
 }

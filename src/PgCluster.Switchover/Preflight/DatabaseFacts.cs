@@ -226,6 +226,15 @@ internal sealed record DatabaseFacts
     /// <summary>Check constraints with a function of the application that is not immutable.</summary>
     public IReadOnlyList<string> MutableChecks { get; init; } = [];
 
+    /// <summary>Indexes, checks and generated columns whose functions need a privilege that the role which runs them lacks.</summary>
+    public IReadOnlyList<string> DeniedExpressions { get; init; } = [];
+
+    /// <summary>The code that an apply worker would run here; read only if the engine may be Logical.</summary>
+    public WorkerCode WorkerCode { get; init; } = WorkerCode.None;
+
+    /// <summary>Functions, views and rules of ordinary roles; read only with -NoOwner.</summary>
+    public IReadOnlyList<string> OrdinaryCode { get; init; } = [];
+
     /// <summary>Why a subscription to the other database could not be made; empty when it could, null when it was not tried.</summary>
     public string? SubscriptionProblem { get; init; }
 

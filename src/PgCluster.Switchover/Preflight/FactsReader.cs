@@ -68,6 +68,9 @@ internal static class FactsReader
         ORDER BY 1
         """;
 
+    private const string Tables =
+        $"SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND {CatalogReader.Wanted}";
+
     // Predefined roles are there on every server that needs them.
     private const string UsedRoles = $"""
         WITH used (owner, acl) AS (
@@ -364,6 +367,10 @@ internal static class FactsReader
             MaterializedViews = [.. relations.Where(r => r.Kind == "m").Select(r => r.Name)],
             ForeignTables = [.. relations.Where(r => r.Kind == "f").Select(r => r.Name)],
             Tablespaces = [.. relations.Select(r => r.Tablespace).Where(t => t.Length > 0).Distinct()],
+            WorkerCode = options.Engine == SwitchoverEngine.Changelog
+                ? WorkerCode.None
+                : (await ListAsync(WorkerCode.Query(Tables), WorkerCode.Read).ConfigureAwait(false))[0],
+            OrdinaryCode = options.NoOwner ? await NamesAsync(AdoptedCode.Objects).ConfigureAwait(false) : [],
             OidColumns = await NamesAsync(OidColumns).ConfigureAwait(false),
             EventTriggers = await NamesAsync(EventTriggers).ConfigureAwait(false),
             ReplicaTriggers = await NamesAsync(Triggers).ConfigureAwait(false),

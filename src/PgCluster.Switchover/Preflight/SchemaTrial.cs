@@ -66,6 +66,7 @@ internal static partial class SchemaTrial
         {
             PostgresErrorCodes.OutOfMemory =>
                 Untried(Name, "max_locks_per_transaction on the target is too low to restore the whole schema in one transaction"),
+            PostgresErrorCodes.LockNotAvailable => Untried(Name, errors[0].Text),
             PostgresErrorCodes.InsufficientPrivilege when !options.NoOwner =>
                 Refused("grant the target's role the missing privilege, or use -NoOwner so that this role owns all objects"),
             PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.UndefinedObject =>

@@ -81,8 +81,19 @@ internal static partial class SwitchoverPreflight
         yield return Some("MutableChecks", CheckStatus.Warning, source.MutableChecks,
             "check constraints that call functions that are not immutable, and may reject rows during the copy",
             "if the target rejects a row, correct it on the source, or drop the constraint until the move is finished");
+        var runsAsOwners = source.Superuser && target.Superuser && !Adopts(facts, options);
+        yield return Some("OwnerPrivileges", CheckStatus.Failed, runsAsOwners ? source.DeniedExpressions : [],
+            "expressions that fail for the owner of their table or database, as which a superuser's move runs them",
+            "grant that owner the missing privilege, or make the function SECURITY DEFINER");
+        yield return Some("AdoptedCode", CheckStatus.Warning, Adopts(facts, options) ? source.OrdinaryCode : [],
+            $"code of ordinary roles that the superuser {target.User} will own, "
+            + "so that its SECURITY DEFINER functions, views and rules will act with a superuser's privileges",
+            "review that code, or omit -NoOwner and create the roles with -CopyRoles");
         yield return Locks(source, target);
     }
+
+    private static bool Adopts(SwitchoverFacts facts, SwitchoverOptions options) =>
+        options is { CopySchema: true, NoOwner: true } && facts.Target.Superuser;
 
     private static PreflightCheck Locks(DatabaseFacts source, DatabaseFacts target)
     {

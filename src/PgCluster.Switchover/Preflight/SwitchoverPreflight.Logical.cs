@@ -28,6 +28,16 @@ internal static partial class SwitchoverPreflight
             yield return Ownership("LogicalWayBackOwnership", facts.Target);
         }
 
+        yield return Adopts(facts, options)
+            ? Some("LogicalOwners", CheckStatus.Failed, facts.Source.WorkerCode.Tables,
+                "tables with checks, indexes or defaults whose code a superuser would own and run",
+                "omit -NoOwner; if only defaults have such code, use -Engine Changelog")
+            : Owners("LogicalOwners", facts.Target, options.CopySchema ? facts.Source.WorkerCode : facts.Target.WorkerCode);
+        if (options.WayBack)
+        {
+            yield return Owners("LogicalWayBackOwners", facts.Source, facts.Source.WorkerCode);
+        }
+
         yield return Route("LogicalRoute", facts.Target, facts.Source, nameof(options.SourceUriForTarget));
         if (options.WayBack && facts.Source.SubscriptionProblem is not null)
         {
@@ -82,6 +92,12 @@ internal static partial class SwitchoverPreflight
         Some(name, CheckStatus.Failed, side.Superuser ? [] : side.NotOwned,
             $"tables that role {side.User} cannot publish, because it does not own them",
             "connect as their owner, a member of the owning role, or a superuser");
+
+    private static PreflightCheck Owners(string name, DatabaseFacts subscriber, WorkerCode code)
+    {
+        var appliesAsOneRole = subscriber.Superuser && code.AppliesAsOneRole(subscriber.Major);
+        return Some(name, CheckStatus.Failed, appliesAsOneRole ? code.Exposed : [], WorkerCode.Refusal, WorkerCode.Remedy);
+    }
 
     private static bool WithoutIdentity(SwitchoverTable table) =>
         table.ReplicaIdentity == 'n' || (table.ReplicaIdentity != 'f' && table.Key.Count == 0);

@@ -50,6 +50,7 @@ internal static class Trials
                 Select: row.GetString(4), Alias: row.GetString(5)),
             cancellationToken).ConfigureAwait(false);
         var bound = new List<PathBoundExpression>();
+        var denied = new List<string>();
         foreach (var (name, isIndex, _, rows, select, alias) in expressions)
         {
             var error = await TryAsync(
@@ -60,12 +61,18 @@ internal static class Trials
             {
                 bound.Add(new($"{name} ({error.MessageText})", isIndex));
             }
+
+            if (error?.SqlState == PostgresErrorCodes.InsufficientPrivilege)
+            {
+                denied.Add($"{name} ({error.MessageText})");
+            }
         }
 
         return facts with
         {
             UncomparableTypes = uncomparable,
             PathBound = bound,
+            DeniedExpressions = denied,
             MutableChecks = [.. expressions.Where(e => e.Mutable).Select(e => e.Name)]
         };
     }

@@ -91,6 +91,7 @@ internal sealed class LogicalEngine(
         {
             await ReplicaIdentities.EnsureAsync(databases.Target, _catalog.Tables, time, cancellationToken).ConfigureAwait(false);
             await _back.PublishAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
+            await _back.PrepareSubscriberAsync(_catalog.Tables, time, cancellationToken).ConfigureAwait(false);
             await _back.PrepareSlotAsync(cancellationToken).ConfigureAwait(false);
         }
 
@@ -133,7 +134,7 @@ internal sealed class LogicalEngine(
         }
 
         await _back.ForgetPreparedAsync(cancellationToken).ConfigureAwait(false);
-        await _back.SubscribeAsync(databases.TargetUri.ReachedBy(options.TargetUriForSource), _catalog.Tables, cancellationToken)
+        await _back.SubscribeAsync(databases.TargetUri.ReachedBy(options.TargetUriForSource), _catalog.Tables, time, cancellationToken)
             .ConfigureAwait(false);
         return $"subscription {_back.Name} replicates from the new database to the old one";
     }
@@ -175,6 +176,11 @@ internal sealed class LogicalEngine(
             // No update can be applied before the keys are there.
             using var schema = new SchemaTransfer(databases, options, null, time);
             await schema.KeysAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        if (rest.Count > 0)
+        {
+            await _link.KeepNamesAsync(_catalog.Tables, time, cancellationToken).ConfigureAwait(false);
         }
 
         // A new subscription takes the published tables for copied, and copies those that are published later.
@@ -224,7 +230,7 @@ internal sealed class LogicalEngine(
     }
 
     private Task SubscribeAsync(CancellationToken cancellationToken) =>
-        _link.SubscribeAsync(databases.SourceUri.ReachedBy(options.SourceUriForTarget), _catalog.Tables, cancellationToken);
+        _link.SubscribeAsync(databases.SourceUri.ReachedBy(options.SourceUriForTarget), _catalog.Tables, time, cancellationToken);
 
     private async Task ReleaseSnapshotAsync()
     {

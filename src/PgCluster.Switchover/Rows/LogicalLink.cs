@@ -114,9 +114,24 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             .ConfigureAwait(false);
     }
 
+    /// <summary>Does the part of <see cref="SubscribeAsync"/> that may wait for the subscriber's transactions.</summary>
+    internal Task PrepareSubscriberAsync(IReadOnlyList<SwitchoverTable> tables, TimeProvider time, CancellationToken cancellationToken) =>
+        Sql.OnAsync(to, side => ApplyRole.PrepareAsync(side, name, OidsOf(tables), time, cancellationToken), cancellationToken);
+
+    /// <summary>Precedes <see cref="RefreshAsync"/> if that has tables to copy.</summary>
+    internal async Task KeepNamesAsync(IReadOnlyList<SwitchoverTable> tables, TimeProvider time, CancellationToken cancellationToken)
+    {
+        foreach (var database in new[] { from, to })
+        {
+            await Sql.OnAsync(database, side => NameGuard.InstallAsync(side, tables, time, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Starts to apply what the slot kept.</summary>
     /// <param name="publisher">How the subscribing server reaches the publishing one.</param>
-    internal async Task SubscribeAsync(LibpqUri publisher, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
+    internal async Task SubscribeAsync(
+        LibpqUri publisher, IReadOnlyList<SwitchoverTable> tables, TimeProvider time, CancellationToken cancellationToken)
     {
         // One without a slot was about to be dropped when its server, or the run, died.
         await Sql.ExecuteAsync(
@@ -126,15 +141,17 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             cancellationToken).ConfigureAwait(false);
         var connection = await to.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        string[] names = [.. tables.Select(t => t.Name.Sql), MarkerTable];
-        var appliesAsItsOwner = await ApplyRole.IsNeededAsync(connection, names, cancellationToken).ConfigureAwait(false);
+        var oids = OidsOf(tables);
+        var appliesAsItsOwner = await ApplyRole.PrepareAsync(connection, name, oids, time, cancellationToken).ConfigureAwait(false);
         var asOwner = appliesAsItsOwner && connection.PostgreSqlVersion.Major >= 16;
 
         // In the same transaction, so that no worker starts as the superuser.
         var demotion = "";
         if (Sql.IsSuperuser(connection))
         {
-            demotion = appliesAsItsOwner ? ApplyRole.Assignment(name, names) : ApplyRole.Shielding(name);
+            var running = $"SELECT EXISTS (SELECT FROM pg_subscription WHERE subname = {Literal} AND subenabled)";
+            var isRunning = await Sql.ScalarAsync<bool>(connection, running, cancellationToken).ConfigureAwait(false);
+            demotion = appliesAsItsOwner ? ApplyRole.Assignment(name, oids, isRunning) : ApplyRole.Shielding(name);
         }
 
         if (await HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
@@ -182,6 +199,7 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
                 cancellationToken).ConfigureAwait(false))[0];
             if (missing == 0)
             {
+                await ReleaseNamesAsync(cancellationToken).ConfigureAwait(false);
                 return;
             }
 
@@ -302,6 +320,15 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         }
 
         await Sql.ExecuteAsync(from, $"DROP PUBLICATION IF EXISTS {Quoted}", cancellationToken).ConfigureAwait(false);
+        await ReleaseNamesAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    private static string OidsOf(IReadOnlyList<SwitchoverTable> tables) => WorkerCode.Named(tables.Select(t => t.Name.Sql));
+
+    private async Task ReleaseNamesAsync(CancellationToken cancellationToken)
+    {
+        await Sql.ExecuteAsync(from, NameGuard.Removal, cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(to, NameGuard.Removal, cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<(long Lag, string Confirmed, bool Active)> LookAsync(CancellationToken cancellationToken)

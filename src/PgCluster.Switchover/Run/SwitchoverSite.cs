@@ -17,7 +17,7 @@ internal sealed class SwitchoverSite(
 {
     private const string SchemaBefore = $"{CatalogReader.OwnSchema}.schema_before";
 
-    private readonly SchemaTransfer _schema = new SchemaTransfer(databases, definition.Options, null, time);
+    private readonly SchemaTransfer _schema = new(databases, definition.Options with { Engine = definition.Engine }, null, time);
     private readonly SchemaWatch _watch = new SchemaWatch(databases.Source, catalog.Outline, definition.Options, time);
     private readonly TargetOpening _opening = new(databases, catalog, definition, runId);
     private readonly OtherWriters _others = new(databases, catalog, definition, time);

@@ -12,6 +12,7 @@ internal sealed class SchemaArchive : IDisposable
     private readonly SwitchoverOptions _options;
     private readonly TimeProvider _time;
     private int _scripts;
+    private bool _hasForeignLiterals;
 
     private SchemaArchive(SchemaTool tool, SwitchoverDatabases databases, SwitchoverOptions options, TimeProvider time) =>
         (Tool, _databases, _options, _time) = (tool, databases, options, time);
@@ -22,6 +23,8 @@ internal sealed class SchemaArchive : IDisposable
     internal bool IsGuarded { get; private set; }
 
     private string DumpFile => Path.Combine(_directory, "schema.dump");
+
+    private string Inspection => RestoreTarget.Inspection(_options, _hasForeignLiterals) + ";";
 
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.MissingProgram"/>: no pg_dump fits both servers; <see cref="Reason.PreflightFailed"/>: pg_dump failed.
@@ -74,6 +77,17 @@ internal sealed class SchemaArchive : IDisposable
         }
     }
 
+    /// <summary>Precedes the entries of post-data. A resumed move has a new dump, which the target's domains have not met yet.</summary>
+    internal async Task InspectTargetAsync(CancellationToken cancellationToken)
+    {
+        if (_hasForeignLiterals)
+        {
+            await SwitchoverSession.GuardAsync(
+                "checking the target's domains", () => Sql.ExecuteAsync(_databases.Target, Inspection, cancellationToken))
+                .ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Restores what the rows need, in one transaction.</summary>
     internal async Task RestoreTablesAsync(List<SchemaEntry> entries, CancellationToken cancellationToken)
     {
@@ -83,12 +97,21 @@ internal sealed class SchemaArchive : IDisposable
             return;
         }
 
-        await RestoreGuardedAsync(entries, RestoreGuard.ForbidDdl, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await RestoreGuard.ForbidDdlAsync(_databases.Target, _time, cancellationToken).ConfigureAwait(false);
+            await RestoreGuardedAsync(entries, cancellationToken).ConfigureAwait(false);
+        }
+        catch (PgClusterException e) when (e.Reason is Reason.PreflightFailed or Reason.BlockedBySessions)
+        {
+            // The target's owner may have to correct something.
+            await RestoreGuard.AllowDdlAsync(_databases.Target, cancellationToken).ConfigureAwait(false);
+            throw;
+        }
     }
 
     /// <summary>Restores entries under the <see cref="RestoreGuard"/>. pg_restore cannot add statements to its transaction.</summary>
-    /// <param name="last">Statements that precede the commit.</param>
-    internal async Task RestoreGuardedAsync(List<SchemaEntry> entries, string last, CancellationToken cancellationToken)
+    internal async Task RestoreGuardedAsync(List<SchemaEntry> entries, CancellationToken cancellationToken)
     {
         if (entries.Count == 0)
         {
@@ -97,9 +120,9 @@ internal sealed class SchemaArchive : IDisposable
 
         string[] scripts =
         [
-            await WriteScriptAsync([Begin], cancellationToken).ConfigureAwait(false),
+            await WriteScriptAsync([Begin, Inspection], cancellationToken).ConfigureAwait(false),
             .. await WriteGuardedAsync(entries, cancellationToken).ConfigureAwait(false),
-            await WriteScriptAsync([last, "COMMIT;"], cancellationToken).ConfigureAwait(false),
+            await WriteScriptAsync(["COMMIT;"], cancellationToken).ConfigureAwait(false),
         ];
         var psql = await PsqlAsync(["--set=ON_ERROR_STOP=on", .. scripts], cancellationToken).ConfigureAwait(false);
         await RunAsync(psql, cancellationToken).ConfigureAwait(false);
@@ -113,9 +136,12 @@ internal sealed class SchemaArchive : IDisposable
         IEnumerable<string> first, List<SchemaEntry> tables, List<SchemaEntry> rest, CancellationToken cancellationToken)
     {
         var attachments = rest.FindAll(e => IsGuarded && RestoreGuard.IsAttachment(e));
+
+        // Other errors do not stop a trial.
+        string[] guard = IsGuarded ? [@"\set ON_ERROR_STOP on", RestoreTarget.Hold + ";", Inspection, @"\set ON_ERROR_STOP off"] : [];
         string[] scripts =
         [
-            await WriteScriptAsync([Begin, .. first.Select(s => s + ";")], cancellationToken).ConfigureAwait(false),
+            await WriteScriptAsync([Begin, .. guard, .. first.Select(s => s + ";")], cancellationToken).ConfigureAwait(false),
             .. await WriteGuardedAsync(tables, cancellationToken).ConfigureAwait(false),
             await WriteEntriesAsync([.. rest.Except(attachments)], cancellationToken).ConfigureAwait(false),
             .. await WriteGuardedAsync(attachments, cancellationToken).ConfigureAwait(false),
@@ -201,6 +227,12 @@ internal sealed class SchemaArchive : IDisposable
         IsGuarded = await Sql.OnAsync(
             _databases.Target, target => RestoreGuard.IsNeededAsync(source, target, _options, cancellationToken), cancellationToken)
             .ConfigureAwait(false);
+        if (IsGuarded && _options.Schemas.Count > 0)
+        {
+            var query = CatalogReader.WithValues(RestoreTarget.HasForeignLiterals, _options);
+            _hasForeignLiterals = await Sql.ScalarAsync<bool>(source, query, cancellationToken).ConfigureAwait(false);
+        }
+
         var snapshot = await Sql.ScalarAsync(source, "SELECT pg_export_snapshot()", cancellationToken).ConfigureAwait(false);
         List<string> arguments =
         [

@@ -140,6 +140,7 @@ internal sealed class SchemaTransfer(
     public async Task KeysAsync(CancellationToken cancellationToken)
     {
         var archive = await ArchiveAsync(cancellationToken).ConfigureAwait(false);
+        await archive.InspectTargetAsync(cancellationToken).ConfigureAwait(false);
         var identities = await NamesAsync(databases.Source, "SELECT indexrelid FROM pg_index WHERE indisreplident", cancellationToken)
             .ConfigureAwait(false);
         var (missing, _) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
@@ -153,6 +154,7 @@ internal sealed class SchemaTransfer(
     {
         var began = time.GetTimestamp();
         var archive = await ArchiveAsync(cancellationToken).ConfigureAwait(false);
+        await archive.InspectTargetAsync(cancellationToken).ConfigureAwait(false);
         var (missing, left) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
 
         // Event triggers come last, because one that is ENABLE ALWAYS fires for whatever follows.
@@ -187,7 +189,7 @@ internal sealed class SchemaTransfer(
                 .ConfigureAwait(false);
         }
 
-        await archive.RestoreGuardedAsync(attachments, "", cancellationToken).ConfigureAwait(false);
+        await archive.RestoreGuardedAsync(attachments, cancellationToken).ConfigureAwait(false);
         await RestoreConstraintsAsync(archive, forOwners, constraints, cancellationToken).ConfigureAwait(false);
 
         var said = Invariant(
@@ -280,7 +282,7 @@ internal sealed class SchemaTransfer(
     {
         var validated = entries.FindAll(OwnerConstraints.IsValidated);
         var ofSuperusers = validated.FindAll(e => constraints.Exists(c => c.Oid == e.Oid && c.IsOfSuperuser));
-        await archive.RestoreGuardedAsync(ofSuperusers, "", cancellationToken).ConfigureAwait(false);
+        await archive.RestoreGuardedAsync(ofSuperusers, cancellationToken).ConfigureAwait(false);
         await RestoreGuard.AllowDdlAsync(databases.Target, cancellationToken).ConfigureAwait(false);
         await OwnerConstraints.AddAsync(databases.Target, constraints.Where(c => !c.IsOfSuperuser), options.Jobs, cancellationToken)
             .ConfigureAwait(false);

@@ -51,6 +51,16 @@ internal sealed class OwnerTraps(string owner)
     private const string CommonSql = """
         CREATE SCHEMA traps; CREATE SCHEMA extensions; CREATE SCHEMA decoy;
         GRANT USAGE ON SCHEMA traps, extensions, decoy TO PUBLIC;
+
+        -- A member of the owner that has no other role, attribute or access to rows. TRUNCATE adds nothing to DELETE.
+        CREATE FUNCTION traps.is_deputy() RETURNS boolean LANGUAGE sql SET search_path = pg_catalog AS $$
+          SELECT pg_has_role('{owner}', 'USAGE') AND NOT (rolcreaterole OR rolcreatedb OR rolreplication)
+            AND NOT EXISTS (SELECT FROM pg_auth_members WHERE member = me.oid AND NOT pg_has_role('{owner}', roleid, 'USAGE'))
+            AND NOT EXISTS (SELECT FROM pg_class c, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS privilege
+              WHERE relkind IN ('r', 'p', 'v', 'm', 'f') AND c.oid >= 16384 AND NOT pg_has_role('{owner}', relowner, 'USAGE')
+                AND relnamespace IS DISTINCT FROM to_regnamespace('pgcluster_switchover') AND has_table_privilege(c.oid, privilege)
+                AND (NOT has_table_privilege('{owner}', c.oid, privilege) OR (relrowsecurity AND rolbypassrls)))
+          FROM pg_roles me WHERE rolname = current_user $$;
         CREATE FUNCTION traps.record(trap text) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog AS $$
         DECLARE
           attempt text;
@@ -60,7 +70,7 @@ internal sealed class OwnerTraps(string owner)
               EXECUTE attempt;
               IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN
                 EXECUTE format('COPY (SELECT %L) TO %L', left(current_query(), 300), '{folder}/' || translate(trap, '/', '_'));
-              ELSIF NOT pg_has_role('{owner}', current_user, 'USAGE') THEN
+              ELSIF NOT pg_has_role('{owner}', current_user, 'USAGE') AND NOT traps.is_deputy() THEN
                 RAISE 'the trap % ran as %', trap, current_user;
               END IF;
               RAISE 'undo the attempt' USING ERRCODE = 'TR001';

@@ -37,6 +37,10 @@ public sealed class OwnerTrapTests(PublishingServers servers)
         UPDATE traps.keyed SET mood = 'wild' WHERE word = (SELECT max(word) FROM traps.keyed)
         """;
 
+    private const string Forced = """
+        CREATE TABLE traps.t (id int PRIMARY KEY); ALTER TABLE traps.t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY
+        """;
+
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
@@ -214,7 +218,7 @@ public sealed class OwnerTrapTests(PublishingServers servers)
     }
 
     [Fact]
-    public async Task Tables_that_the_owner_cannot_write_are_replicated_by_a_role_that_is_dropped_afterwards()
+    public async Task Tables_of_the_owner_and_of_a_superuser_are_replicated_by_a_role_that_is_dropped_afterwards()
     {
         await using var trapped = await Trapped.CreateAsync(servers, SwitchoverEngine.Logical, TrapKinds.None, """
             CREATE FUNCTION traps.confined() RETURNS boolean LANGUAGE plpgsql AS $$
@@ -235,7 +239,10 @@ public sealed class OwnerTrapTests(PublishingServers servers)
             ALTER TABLE traps.parent ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY
             """);
         var move = trapped.Move;
-        await move.OnSourceAsync("CREATE TABLE public.of_postgres (id int PRIMARY KEY)");
+        await move.OnSourceAsync($"""
+            CREATE TABLE public.of_postgres (id int PRIMARY KEY);
+            GRANT SELECT, INSERT, UPDATE, DELETE ON public.of_postgres TO {trapped.Owner}
+            """);
 
         await move.SucceedAsync(before: "fence", meanwhile: async () =>
         {
@@ -251,51 +258,179 @@ public sealed class OwnerTrapTests(PublishingServers servers)
         await move.AssertEqualAsync();
     }
 
-    /// <summary>A move between two databases of one ordinary role.</summary>
-    private sealed class Trapped(PublishingServers servers, Move move, string owner) : IAsyncDisposable
+    [Theory]
+    [InlineData("ALTER TABLE traps.t ADD CHECK (traps.fire('check'))", false)]
+    [InlineData("ALTER TABLE traps.t ADD CHECK (traps.fire('check'))", true)]
+    [InlineData("ALTER TABLE traps.t ADD CHECK (query_to_xml('SELECT', true, true, '') IS NOT NULL)", false)]
+    [InlineData("CREATE INDEX ON traps.t ((id + traps.fire('index')::int))", false)]
+    [InlineData("ALTER TABLE traps.t ADD flag boolean DEFAULT traps.fire('default')", false)]
+    [InlineData("CREATE DOMAIN traps.d AS int CHECK (traps.fire('domain')); ALTER TABLE traps.t ADD list traps.d[]", false)]
+    public async Task Logical_is_refused_if_the_code_of_one_owner_could_reach_the_table_of_another(string code, bool isOfSuperuser)
     {
-        public Move Move => move;
-
-        public OwnerTraps Traps { get; } = new(owner);
-
-        public static async Task<Trapped> CreateAsync(PublishingServers servers, SwitchoverEngine engine, TrapKinds kinds, string schema)
+        // With forced row security, every version applies all changes as one role.
+        await using var trapped = await Trapped.CreateAsync(servers, SwitchoverEngine.Logical, TrapKinds.None, $"{Forced}; {code}");
+        var move = trapped.Move;
+        await trapped.AddOwnerAsync();
+        if (isOfSuperuser)
         {
-            var owner = $"owner_{Guid.NewGuid():N}";
-            await servers.Source.ExecuteAsync($"CREATE ROLE {owner} LOGIN");
-            await servers.Target.ExecuteAsync($"CREATE ROLE {owner} LOGIN");
-            var trapped = new Trapped(servers, await Move.CreateAsync(servers, engine, "SELECT", like: $"OWNER {owner}"), owner);
-            await trapped.SetAsync(servers.Source, kinds, schema);
-            return trapped;
+            await move.OnSourceAsync("ALTER TABLE secret OWNER TO postgres");
         }
 
-        public Task SetOnTargetAsync(TrapKinds kinds, string schema) => SetAsync(servers.Target, kinds, schema);
+        var refused = (await move.CheckAsync()).Values.Where(c => c.Status == CheckStatus.Failed).ToList();
+        move.Options = move.Options with { Engine = SwitchoverEngine.Auto };
+        var automatic = await move.CheckAsync();
 
-        public Task OnSourceAsync(string sql) => RunAsync(servers.Source, sql);
+        Assert.Equal(["LogicalOwners", "LogicalWayBackOwners"], refused.Select(c => c.Name));
+        Assert.Contains("traps.t", refused[0].Evidence, StringComparison.Ordinal);
+        Assert.Contains("-Engine Changelog", refused[0].Remedy, StringComparison.Ordinal);
+        Assert.Contains("ChangelogKeys", automatic.Keys);
+        Assert.DoesNotContain(automatic.Values, c => c.Status == CheckStatus.Failed);
+    }
 
-        public Task OnTargetAsync(string sql) => RunAsync(servers.Target, sql);
+    [Fact]
+    public async Task One_of_several_owners_cannot_add_code_for_the_worker()
+    {
+        const string Check = "ALTER TABLE traps.t ADD CHECK (traps.fire('check'))";
+        string[] attempts =
+        [
+            Check,
+            "CREATE INDEX CONCURRENTLY late ON traps.t ((id + traps.fire('index')::int))",
+            "ALTER DOMAIN traps.positive ADD CHECK (traps.fire('domain')) NOT VALID",
+            "ALTER TABLE traps.t ADD extra boolean DEFAULT traps.fire('default')",
+            "ALTER TABLE traps.t ALTER flag SET DEFAULT traps.fire('default')",
+            "ALTER TABLE traps.t ENABLE ALWAYS TRIGGER touch",
+        ];
+        await using var trapped = await Trapped.CreateAsync(servers, SwitchoverEngine.Logical, TrapKinds.None, $"""
+            {Forced}; CREATE DOMAIN traps.positive AS int CHECK (VALUE > 0); CREATE POLICY p ON traps.t USING (traps.fire('policy'));
+            ALTER TABLE traps.t ADD n traps.positive, ADD flag boolean, ADD number serial, ADD key uuid DEFAULT gen_random_uuid();
+            CREATE FUNCTION traps.touch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM traps.record('t'); RETURN NEW; END $$;
+            CREATE TRIGGER touch BEFORE INSERT ON traps.t FOR EACH ROW EXECUTE FUNCTION traps.touch()
+            """);
+        var move = trapped.Move;
+        await trapped.AddOwnerAsync();
+        List<Exception?> errors = [];
 
-        public async ValueTask DisposeAsync()
+        await move.SucceedAsync(
+            before: "fence", meanwhile: async () => errors.Add(await Record.ExceptionAsync(() => trapped.OnTargetAsync(Check))));
+        foreach (var attempt in attempts)
         {
-            // The comparison of the dumps runs as an ordinary superuser session.
-            await servers.Source.ExecuteAsync($"ALTER DATABASE {move.Name} RESET ALL");
-            await servers.Target.ExecuteAsync($"ALTER DATABASE {move.Name} RESET ALL");
-            await move.DisposeAsync();
+            errors.Add(await Record.ExceptionAsync(() => trapped.OnSourceAsync(attempt)));
         }
 
-        private async Task SetAsync(PostgresInstance server, TrapKinds kinds, string schema)
-        {
-            await using var session = await ConnectAsync(server);
-            await Traps.SetAsync(session, kinds);
-            await OwnerTraps.RunAsync(session, schema);
-        }
+        Assert.All(errors, error => Assert.Equal(PostgresErrorCodes.InsufficientPrivilege, (error as PostgresException)?.SqlState));
+        Assert.Equal("true", await move.OfSourceAsync("to_regclass('traps.late') IS NULL"));
+        await trapped.OnTargetAsync("ALTER TABLE traps.t ADD note text DEFAULT 'none'");
+        await trapped.OnSourceAsync("ALTER TABLE traps.t ADD note text DEFAULT 'none'");
+        await trapped.OnTargetAsync($"{Check}; INSERT INTO traps.t (id) VALUES (1)");
+        await Poll.UntilAsync("the row arrives", async () => await move.OfSourceAsync("SELECT count(*) FROM traps.t") == "1");
+        await move.CompleteAsync();
+        await trapped.OnSourceAsync(Check);
+    }
 
-        private async Task RunAsync(PostgresInstance server, string sql)
-        {
-            await using var session = await ConnectAsync(server);
-            await OwnerTraps.RunAsync(session, sql);
-        }
+    [Fact]
+    public async Task Code_from_a_transaction_that_is_older_than_the_subscription_is_found()
+    {
+        await using var trapped = await Trapped.CreateAsync(servers, SwitchoverEngine.Logical, TrapKinds.None, Forced);
+        var move = trapped.Move;
+        await trapped.AddOwnerAsync();
+        move.ExpectedInDumps = ".";
+        await using var owner = await trapped.ConnectAsync(servers.Target);
+        var late = Task.CompletedTask;
 
-        private Task<NpgsqlConnection> ConnectAsync(PostgresInstance server) => SwitchoverServers.ConnectAsync(
-            $"{SwitchoverServers.Uri(server, move.Name, owner)}?options=-csearch_path%3Dpg_catalog", "owner");
+        var report = await move.RunAsync(before: "guard", meanwhile: async () =>
+        {
+            await OwnerTraps.RunAsync(owner, "BEGIN; ALTER TABLE traps.t ADD CHECK (traps.fire('check'))");
+            late = OwnerTraps.RunAsync(owner, "SELECT pg_sleep(3); COMMIT");
+        });
+        await late;
+
+        Assert.Contains("-Engine Changelog", report.Error, StringComparison.Ordinal);
+        Assert.Equal("0", await move.OfTargetAsync("SELECT count(*) FROM pg_subscription"));
+    }
+
+    [Theory]
+    [InlineData(true, "ALTER TABLE traps.gated RENAME TO old; CREATE VIEW traps.gated AS TABLE traps.lure")]
+    [InlineData(false, "DROP VIEW traps.lure; ALTER TABLE traps.gated RENAME TO lure")]
+    public async Task Table_synchronization_cannot_be_led_to_a_view(bool isOnSource, string swap)
+    {
+        const string Schema = """
+            CREATE TABLE traps.gated (id int PRIMARY KEY CHECK (pg_try_advisory_xact_lock_shared(7)));
+            CREATE VIEW traps.lure AS SELECT 1 AS id WHERE traps.fire('swapped view')
+            """;
+        const string IsSubscribed = "EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid = 'traps.gated'::regclass)";
+        await using var trapped = await Trapped.CreateAsync(servers, SwitchoverEngine.Logical, TrapKinds.None, Schema);
+        var move = trapped.Move;
+        await trapped.SetOnTargetAsync(TrapKinds.None, Schema);
+        await trapped.OnSourceAsync("INSERT INTO traps.gated VALUES (1)");
+        move.Options = move.Options with { CopySchema = false };
+        await using var gate = await trapped.ConnectAsync(servers.Target);
+        await OwnerTraps.RunAsync(gate, "SELECT pg_advisory_lock(7)");
+        Assert.Contains("gated", (await move.RunAsync()).Error, StringComparison.Ordinal);
+
+        var resumed = move.RunAsync();
+        await Poll.UntilAsync("the table is subscribed", async () => await move.OfTargetAsync(IsSubscribed) == "true");
+        var error = await Record.ExceptionAsync(() => isOnSource ? trapped.OnSourceAsync(swap) : trapped.OnTargetAsync(swap));
+        await OwnerTraps.RunAsync(gate, "SELECT pg_sleep(1); SELECT pg_advisory_unlock(7)");
+        var report = await resumed;
+
+        trapped.Traps.AssertNoneFired("the synchronization");
+        Assert.Equal(PostgresErrorCodes.InsufficientPrivilege, Assert.IsType<PostgresException>(error).SqlState);
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+        await trapped.OnTargetAsync("ALTER TABLE traps.gated RENAME TO free; ALTER TABLE traps.free RENAME TO gated");
+    }
+
+    [Theory]
+    [InlineData(
+        "CREATE FUNCTION traps.f(int) RETURNS int IMMUTABLE LANGUAGE sql AS $$ SELECT traps.raced('function'); SELECT 1 $$",
+        "CREATE TABLE app.t (id int PRIMARY KEY, n int GENERATED ALWAYS AS (id * traps.f(1)) STORED)")]
+    [InlineData(
+        "CREATE DOMAIN traps.d AS int CHECK (query_to_xml('SELECT traps.raced(''query'')', true, true, '') IS NOT NULL)",
+        "CREATE TABLE app.t (id int PRIMARY KEY, list traps.d[] DEFAULT '{1}')")]
+    [InlineData(
+        "CREATE DOMAIN traps.d AS int CHECK (traps.fire('literal'))",
+        "CREATE TABLE app.t (id int PRIMARY KEY, list traps.d[]); CREATE POLICY p ON app.t USING (list = '{1}')")]
+    public async Task Code_that_appears_in_another_schema_of_the_target_during_the_restore_does_not_run(string code, string table)
+    {
+        const string IsWaiting = """
+            EXISTS (SELECT FROM pg_stat_activity WHERE application_name = 'pgcluster-schema' AND wait_event_type IN ('Lock', 'Timeout'))
+            """;
+
+        // The guard finds the usual traps, because they are older than the restore.
+        const string NewTrap = "DO $$ BEGIN EXECUTE replace(pg_get_functiondef('traps.record'::regproc), '.record', '.raced'); END $$";
+        var harmless = code.Contains("DOMAIN", StringComparison.Ordinal) ? "CREATE DOMAIN traps.d AS int" : code;
+        await using var trapped = await Trapped.CreateAsync(
+            servers, SwitchoverEngine.Changelog, TrapKinds.None, $"{NewTrap}; {harmless}; CREATE SCHEMA app; {table}");
+        var move = trapped.Move;
+        await trapped.SetOnTargetAsync(TrapKinds.None, "SELECT");
+        move.Options = move.Options with { Schemas = ["app"] };
+        await using var owner = await trapped.ConnectAsync(servers.Target);
+
+        // The restore waits for the name of its schema.
+        await OwnerTraps.RunAsync(owner, $"BEGIN; {NewTrap}; {code}; CREATE SCHEMA app");
+        var checks = move.CheckAsync();
+        await Poll.UntilAsync("the restore waits", async () => await move.OfTargetAsync(IsWaiting) == "true");
+        await OwnerTraps.RunAsync(owner, "ALTER SCHEMA app RENAME TO unused; COMMIT");
+        var check = (await checks)["SchemaRestore"];
+
+        trapped.Traps.AssertNoneFired("the plan");
+        Assert.Contains("ordinary role's code", check.Evidence, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("ALTER TABLE traps.t ADD CHECK (traps.fire('check'))")]
+    [InlineData("CREATE STATISTICS traps.s ON (id + traps.fire('statistics')::int) FROM traps.t")]
+    [InlineData("CREATE VIEW traps.v AS SELECT traps.fire('view'); CREATE MATERIALIZED VIEW traps.m AS TABLE traps.v")]
+    [InlineData("CREATE DOMAIN traps.d AS int CHECK (traps.fire('literal')); CREATE VIEW traps.v AS SELECT '{1}'::traps.d[]")]
+    [InlineData("CREATE RULE r AS ON DELETE TO traps.t DO ALSO SELECT traps.fire('rule'); ALTER TABLE traps.t ENABLE ALWAYS RULE r")]
+    public async Task NoOwner_is_refused_if_the_move_itself_would_run_the_adopted_code(string code)
+    {
+        await using var trapped = await Trapped.CreateAsync(
+            servers, SwitchoverEngine.Changelog, TrapKinds.None, $"CREATE TABLE traps.t (id int PRIMARY KEY); {code}");
+        trapped.Move.Options = trapped.Move.Options with { NoOwner = true };
+
+        var check = (await trapped.Move.CheckAsync())["SchemaRestore"];
+
+        trapped.Traps.AssertNoneFired("the plan");
+        Assert.Contains("would own the code", check.Evidence, StringComparison.Ordinal);
     }
 }

@@ -1,0 +1,74 @@
+namespace PgCluster.Switchover;
+
+/// <summary>
+/// What the target has before a guarded restore. The dump refers to objects by name, so with -Schema, or in a schema that exists already,
+/// it can meet functions and domains that an ordinary role has put there.
+/// </summary>
+internal static class RestoreTarget
+{
+    /// <summary>
+    /// Keeps functions, domains and the names of schemas as they are until the transaction ends. A trial needs it, because it must commit
+    /// nothing, and other sessions would not see its event trigger.
+    /// </summary>
+    /// <remarks>
+    /// A transaction does not keep its lock on a catalog, so one that may have written there must end first. A new object keeps a lock on
+    /// its owner, but a domain's new check keeps none. The catalogs are released between attempts, in case that transaction needs them.
+    /// </remarks>
+    internal const string Hold = """
+        DO $$
+        DECLARE
+          writers xid[];
+        BEGIN
+          FOR attempt IN 1..30 LOOP
+            BEGIN
+              LOCK TABLE pg_proc, pg_constraint IN SHARE ROW EXCLUSIVE MODE;
+              PERFORM pg_stat_clear_snapshot();
+              writers := ARRAY (
+                SELECT backend_xid FROM pg_stat_activity LEFT JOIN pg_roles r ON r.oid = usesysid
+                WHERE datname = current_database() AND rolsuper IS NOT TRUE AND backend_xid IS NOT NULL
+                  AND (pid IN (SELECT pid FROM pg_locks WHERE locktype = 'object' AND classid = 'pg_authid'::regclass)
+                    OR EXISTS (SELECT FROM pg_type JOIN pg_roles o ON o.oid = typowner WHERE typtype = 'd' AND NOT o.rolsuper))
+                UNION ALL SELECT transaction FROM pg_prepared_xacts WHERE database = current_database());
+              FOR look IN 1..20 LOOP
+                IF NOT EXISTS (SELECT FROM pg_locks WHERE transactionid = ANY (writers) AND mode = 'ExclusiveLock') THEN
+                  PERFORM FROM pg_namespace WHERE nspname !~ '^pg_' FOR KEY SHARE;
+                  RETURN;
+                END IF;
+                PERFORM pg_sleep(0.05);
+              END LOOP;
+              RAISE lock_not_available;
+            EXCEPTION WHEN lock_not_available THEN
+              PERFORM pg_sleep(0.2);
+            END;
+          END LOOP;
+          RAISE lock_not_available USING MESSAGE = 'a transaction that may be changing the schema of the target did not end';
+        END $$
+        """;
+
+    /// <summary>A query of whether a literal that is restored after the rows can contain a type that the dump does not create.</summary>
+    internal static string HasForeignLiterals => $"""
+        {RestoreGuard.WithLiterals}
+        SELECT EXISTS (SELECT FROM reached JOIN pg_type t ON kind = 'type' AND t.oid = id JOIN pg_namespace n ON n.oid = typnamespace
+          WHERE t.oid >= 16384 AND NOT ({SchemaOutline.WantedSchema}))
+        """;
+
+    /// <summary>A statement that fails if a literal could run the check of a domain that is on the target.</summary>
+    /// <param name="hasForeignLiterals">False if only literals that are restored under the guard can meet such a domain.</param>
+    internal static string Inspection(SwitchoverOptions options, bool hasForeignLiterals)
+    {
+        var isMetLater = hasForeignLiterals ? $"{RestoreGuard.CallsOrdinaryFunction} AND NOT ({SchemaOutline.WantedSchema})" : "false";
+        var code = $"""
+            DECLARE
+              name text := (
+                SELECT min(contypid::regtype::text) FROM pg_constraint o JOIN pg_type t ON t.oid = contypid
+                  JOIN pg_namespace n ON n.oid = typnamespace JOIN pg_roles r ON r.oid = typowner
+                WHERE NOT rolsuper AND ({RestoreGuard.HasEffects} OR ({CatalogReader.WithValues(isMetLater, options)})));
+            BEGIN
+              IF name IS NOT NULL THEN
+                RAISE '%: a literal could run the check of domain % on the target', {TableName.Literal(RestoreGuard.Refusal)}, name;
+              END IF;
+            END
+            """;
+        return $"DO {TableName.Literal(code)}";
+    }
+}

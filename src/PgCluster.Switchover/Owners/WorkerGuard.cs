@@ -1,0 +1,66 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>Refuses DDL that gives the <see cref="ApplyRole"/> code of any ordinary role but the one of which it is a member.</summary>
+internal static class WorkerGuard
+{
+    /// <summary>Two commands can add code that neither adds alone, so they take turns, also with the assignment of the role.</summary>
+    internal const string TakeTurns = "PERFORM pg_advisory_xact_lock(4372)";
+
+    private static readonly DdlGuard Guard = new("worker_code");
+
+    internal static string Removal => Guard.Removal;
+
+    /// <summary>The guard refuses no code until the role exists, so it can be installed in the active database.</summary>
+    /// <param name="name">Of the subscription and its role.</param>
+    /// <param name="tables">A query of their oids.</param>
+    internal static Task InstallAsync(
+        NpgsqlConnection subscriber, string name, string tables, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var subscribed = $"{tables} UNION SELECT srrelid FROM pg_subscription_rel JOIN pg_subscription s ON s.oid = srsubid "
+            + $"WHERE subname = '{name}' AND srrelid NOT IN (SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace "
+            + $"WHERE nspname = '{CatalogReader.OwnSchema}')";
+        var isEnabled = $"EXISTS (SELECT FROM pg_subscription WHERE subname = '{name}' AND subenabled)";
+
+        // CREATE INDEX CONCURRENTLY commits its index before the command ends.
+        var body = $"""
+            DECLARE
+              is_ordinary boolean := {DdlGuard.IsOrdinary};
+              exposed text;
+            BEGIN
+              IF NOT is_ordinary AND current_setting('session_replication_role') = 'replica' THEN
+                RETURN;
+              END IF;
+              IF tg_event = 'ddl_command_start' THEN
+                IF is_ordinary AND tg_tag = 'CREATE INDEX' AND current_query() ~* 'concurrently' THEN
+                  {TakeTurns};
+                  IF current_setting('transaction_isolation') <> 'read committed' OR '{name}' IN (SELECT rolname FROM pg_roles) THEN
+                    RAISE insufficient_privilege USING MESSAGE = 'omit CONCURRENTLY while a database move replicates to this database';
+                  END IF;
+                END IF;
+                RETURN;
+              END IF;
+              IF tg_tag !~ '^ALTER' AND NOT EXISTS (
+                SELECT FROM pg_event_trigger_ddl_commands() WHERE schema_name IS DISTINCT FROM 'pg_temp') THEN
+                RETURN;
+              END IF;
+              IF is_ordinary AND current_setting('transaction_isolation') <> 'read committed' THEN
+                RAISE insufficient_privilege USING MESSAGE = 'use READ COMMITTED for ' || tg_tag || ' during a database move';
+              END IF;
+              {TakeTurns};
+              IF '{name}' NOT IN (SELECT rolname FROM pg_roles) THEN
+                RETURN;
+              END IF;
+              {WorkerCode.With(subscribed, isEnabled)}
+              SELECT string_agg({WorkerCode.Label}, ', ') INTO exposed FROM authors
+              WHERE author NOT IN (SELECT roleid FROM pg_auth_members JOIN pg_roles w ON w.oid = member WHERE rolname = '{name}');
+              IF exposed IS NOT NULL THEN
+                RAISE insufficient_privilege USING HINT = 'Complete the move first.',
+                  MESSAGE = 'a database move replicates to this database, and cannot have {WorkerCode.Refusal}: ' || exposed;
+              END IF;
+            END
+            """;
+        return Guard.InstallAsync(subscriber, body, time, cancellationToken);
+    }
+}
