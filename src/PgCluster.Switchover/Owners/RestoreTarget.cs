@@ -29,7 +29,7 @@ internal static class RestoreTarget
                   AND (pid IN (SELECT pid FROM pg_locks WHERE locktype = 'object' AND classid = 'pg_authid'::regclass)
                     OR EXISTS (SELECT FROM pg_type JOIN pg_roles o ON o.oid = typowner WHERE typtype = 'd' AND NOT o.rolsuper))
                 UNION ALL SELECT transaction FROM pg_prepared_xacts WHERE database = current_database());
-              FOR look IN 1..20 LOOP
+              FOR probe IN 1..20 LOOP
                 IF NOT EXISTS (SELECT FROM pg_locks WHERE transactionid = ANY (writers) AND mode = 'ExclusiveLock') THEN
                   PERFORM FROM pg_namespace WHERE nspname !~ '^pg_' FOR KEY SHARE;
                   RETURN;

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
@@ -36,12 +37,17 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
 
         await move.SucceedAsync();
 
-        Assert.Equal(await TwoDatabases.ScalarAsync<string>(move.Source, Itself), await move.OfTargetAsync(Itself));
+        // The role of the reverse subscription may connect until the move is completed.
+        var before = Regex.Replace(await move.OfSourceAsync(Itself), "pgcluster_back_[0-9a-f]+=c/shop,", "");
+        Assert.Equal(before, await move.OfTargetAsync(Itself));
         Assert.Equal("2", await move.OfTargetAsync("SELECT count(*) FROM pg_stats WHERE tablename IN ('orders', 'rest')"));
         Assert.Equal("100", await move.OfTargetAsync("TABLE outer_one"));
         await move.OnTargetAsync("TRUNCATE queue");
         await move.SucceedAsync(rollback: true);
         await move.AssertEqualAsync();
+        await move.CompleteAsync();
+        Assert.Equal(before, await move.OfSourceAsync(Itself));
+        Assert.Equal(before, await move.OfTargetAsync(Itself));
     }
 
     [Theory]
