@@ -18,9 +18,13 @@ internal static class WorkerGuard
     internal static Task InstallAsync(
         NpgsqlConnection subscriber, string name, string tables, TimeProvider time, CancellationToken cancellationToken)
     {
-        var subscribed = $"{tables} UNION SELECT srrelid FROM pg_subscription_rel JOIN pg_subscription s ON s.oid = srsubid "
-            + $"WHERE subname = '{name}' AND srrelid NOT IN (SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace "
-            + $"WHERE nspname = '{CatalogReader.OwnSchema}')";
+        // Before PostgreSQL 14 an ordinary role cannot read a subscription's oid.
+        var subscribed = $"""
+            {tables}
+            UNION SELECT srrelid FROM pg_subscription_rel JOIN pg_class c ON c.oid = srrelid JOIN pg_namespace n ON n.oid = relnamespace
+              JOIN pg_shdepend ON classid = 'pg_subscription'::regclass AND objid = srsubid JOIN pg_roles w ON w.oid = refobjid
+            WHERE rolname = '{name}' AND nspname <> '{CatalogReader.OwnSchema}'
+            """;
         var isEnabled = $"EXISTS (SELECT FROM pg_subscription WHERE subname = '{name}' AND subenabled)";
 
         // CREATE INDEX CONCURRENTLY commits its index before the command ends.

@@ -299,6 +299,7 @@ public sealed class OwnerTrapTests(PublishingServers servers)
             "ALTER TABLE traps.t ADD extra boolean DEFAULT traps.fire('default')",
             "ALTER TABLE traps.t ALTER flag SET DEFAULT traps.fire('default')",
             "ALTER TABLE traps.t ENABLE ALWAYS TRIGGER touch",
+            "ALTER TABLE traps.t RENAME TO renamed; ALTER TABLE traps.renamed ADD CHECK (traps.fire('check'))",
         ];
         await using var trapped = await Trapped.CreateAsync(servers, SwitchoverEngine.Logical, TrapKinds.None, $"""
             {Forced}; CREATE DOMAIN traps.positive AS int CHECK (VALUE > 0); CREATE POLICY p ON traps.t USING (traps.fire('policy'));
