@@ -72,16 +72,16 @@ internal sealed class NodeRejoin(NodeContext node)
         var leader = node.LeaderOf(situation);
         var rules = node.Config.Rejoin;
         var inspected = await node.Server.StandbySource.InspectAsync(leader, cancellationToken);
-        await RecordAbandonedTimelineAsync(inspected, cancellationToken);
+        await RecordAbandonedTimelineAsync(inspected, situation.LastLeader, cancellationToken);
         var options = new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy };
         var replacedTimeline = _streamedIn == (situation.Leader.Term, node.Records.Generation)
             ? int.MaxValue
             : situation.LastLeader?.ReplacedTimeline ?? 0;
-        var skippedTimeline = AbandonedTimeline.Of(situation.Server, node.State);
+        var abandoned = AbandonedTimeline.Of(situation.Server, node.State);
         var replacement = situation.Lineage.ReplacementOf(situation.Server);
         var plan = replacement is not null
             ? RejoinRule.Reinitialize(replacement, inspected, options)
-            : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal, skippedTimeline);
+            : RejoinRule.DecideForAgent(inspected, options, replacedTimeline, node.Rejoin.HasRewrittenWal, abandoned);
         node.Rejoin.NoteInspected(situation.Leader.Term);
         if (plan.Method == RejoinMethod.Impossible)
         {
@@ -180,7 +180,7 @@ internal sealed class NodeRejoin(NodeContext node)
             throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name };
         }
 
-        await RecordAbandonedTimelineAsync(situation, cancellationToken);
+        await RecordAbandonedTimelineAsync(situation, node.State?.LastLeader, cancellationToken);
         await node.Jobs.CancelAsync("an operator requested a repair");
         RejoinOutcome? outcome = null;
         var running = node.Jobs.Start(
@@ -196,15 +196,17 @@ internal sealed class NodeRejoin(NodeContext node)
         }
     }
 
-    private Task RecordAbandonedTimelineAsync(RejoinSituation situation, CancellationToken cancellationToken)
+    private Task RecordAbandonedTimelineAsync(RejoinSituation situation, LastLeader? last, CancellationToken cancellationToken)
     {
         var (own, upstream) = situation;
-        if (own.SystemIdentifier != upstream.SystemIdentifier)
+        var timeline = own.History.Timeline;
+        var mayBeOfALeader = timeline < LastLeader.NextTimeline(0, last);
+        if (own.SystemIdentifier != upstream.SystemIdentifier || mayBeOfALeader)
         {
             return Task.CompletedTask;
         }
 
-        var abandoned = new AbandonedTimeline(own.SystemIdentifier, own.History.Timeline);
+        var abandoned = new AbandonedTimeline(own.SystemIdentifier, timeline) { Unled = [timeline] };
         return abandoned.RecordAsync(node.Store, upstream.History.Timeline, cancellationToken);
     }
 

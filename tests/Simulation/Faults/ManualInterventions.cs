@@ -24,6 +24,7 @@ internal static class ManualInterventions
         new(
             ClusterSetup.Shipped(),
             new("failover-above-a-manually-promoted-node", scene => FailOverBesideForkAsync(scene, true)) { DestroysState = true }),
+        new(ClusterSetup.Shipped(5), new("two-failovers-above-a-manually-promoted-node", FailOverTwiceAsync) { DestroysState = true }),
         new(ClusterSetup.Shipped(), Catalogue.Named("control-file-deleted")) { IsDrill = true },
         new(WithAsynchronousThird(ClusterSetup.Shipped()), new("asynchronous-standby-is-ahead-of-the-new-primary", ReturnAheadAsync)),
     ];
@@ -64,6 +65,30 @@ internal static class ManualInterventions
             {
                 scene.World.Fail($"the abandoned timeline of {fork.Name} keeps {successor.Name} from being the primary");
             }
+        }
+    }
+
+    /// <summary>After the second failover, a leader with a higher timeline than the promoted node's has been replaced.</summary>
+    private static async Task FailOverTwiceAsync(Scene scene)
+    {
+        var fork = scene.Cluster["pg5"];
+        await ForkAsync(scene, fork);
+        var timeline = fork.Server.Files.Wal.Timeline;
+        for (var failover = 0; failover < 2; failover++)
+        {
+            var leader = scene.Cluster[scene.Cluster.LastLeader!.Node];
+            await HostFaults.WhileOffAsync(leader, async () => await scene.WaitAsync(Seconds(40), Seconds(41)));
+            await scene.WaitAsync(Seconds(60), Seconds(61));
+        }
+
+        if (scene.Cluster.LastLeader!.ReplacedTimeline <= timeline)
+        {
+            scene.World.Fail("the cluster has not failed over twice");
+        }
+
+        if (fork.Server.Files.Wal.Timeline != timeline)
+        {
+            scene.World.Fail($"{fork.Name} was rewound without an operator");
         }
     }
 

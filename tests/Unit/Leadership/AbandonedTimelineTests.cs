@@ -13,4 +13,18 @@ public sealed class AbandonedTimelineTests
     [InlineData(35, 20, false)]
     public void A_promotion_skips_a_manual_promotion_but_not_a_forced_move(int timeline, int primaryTimeline, bool isSkipped) =>
         Assert.Equal(isSkipped, new AbandonedTimeline("1", timeline).IsJustAbove(primaryTimeline));
+
+    [Fact]
+    public void A_record_keeps_every_timeline_without_a_leader()
+    {
+        var stored = new AbandonedTimeline("1", 4) { Unled = [4] };
+
+        var extended = new AbandonedTimeline("1", 3) { Unled = [3] }.AddTo(stored);
+
+        Assert.Equal(4, extended!.Timeline);
+        Assert.Equal([4, 3], extended.Unled);
+        Assert.Equal([4], new AbandonedTimeline("1", 5).AddTo(stored)!.Unled);
+        Assert.Null(new AbandonedTimeline("1", 4).AddTo(stored));
+        Assert.Null(new AbandonedTimeline("2", 2).AddTo(stored)!.Unled);
+    }
 }

@@ -13,19 +13,26 @@ internal sealed record AbandonedTimeline(string SystemIdentifier, int Timeline) 
 
     public static string Key => StoreKeys.AbandonedTimeline;
 
-    /// <summary>The highest timeline that a promotion of this standby must exceed, besides those of the earlier leaders.</summary>
-    public static int HighestFor(PostgresStatus standby, ClusterState state) => Math.Max(Of(standby, state), standby.Timeline);
+    /// <summary>
+    /// The timelines that an agent found on its own server, and that no leader had. They stay an operator's to discard, however many
+    /// failovers follow. Null for none.
+    /// </summary>
+    public IReadOnlyList<int>? Unled { get; init; }
 
-    /// <summary>The recorded timeline for the data of this server; 0 for none.</summary>
-    public static int Of(PostgresStatus server, ClusterState? state) =>
+    /// <summary>The highest timeline that a promotion of this standby must exceed, besides those of the earlier leaders.</summary>
+    public static int HighestFor(PostgresStatus standby, ClusterState state) =>
+        Math.Max(Of(standby, state)?.Timeline ?? 0, standby.Timeline);
+
+    /// <summary>The record for the data of this server; null for none.</summary>
+    public static AbandonedTimeline? Of(PostgresStatus server, ClusterState? state) =>
         AbandonedTimeline.FromJson(state?[Key]?.Value) is { } abandoned && abandoned.SystemIdentifier == server.SystemIdentifier
-            ? abandoned.Timeline
-            : 0;
+            ? abandoned
+            : null;
 
     /// <summary>True if the next promotion after a primary on that timeline must skip this one.</summary>
     public bool IsJustAbove(int primaryTimeline) => Timeline > primaryTimeline && Timeline - primaryTimeline <= MostSkipped;
 
-    /// <summary>Stores this record if it is just above the primary's timeline, and higher than the stored one.</summary>
+    /// <summary>Adds this record to the stored one, if it is just above the primary's timeline.</summary>
     public async Task RecordAsync(IClusterStore store, int primaryTimeline, CancellationToken cancellationToken)
     {
         if (!IsJustAbove(primaryTimeline))
@@ -36,16 +43,33 @@ internal sealed record AbandonedTimeline(string SystemIdentifier, int Timeline) 
         while (true)
         {
             var entry = await store.GetAsync(Key, cancellationToken);
-            var stored = AbandonedTimeline.FromJson(entry?.Value);
-            if (stored?.SystemIdentifier == SystemIdentifier && stored.Timeline >= Timeline)
+            if (AddTo(AbandonedTimeline.FromJson(entry?.Value)) is not { } extended)
             {
                 return;
             }
 
-            if ((await store.CommitAsync([StoreCondition.Unchanged(Key, entry)], [this.Put()], cancellationToken)).Succeeded)
+            if ((await store.CommitAsync([StoreCondition.Unchanged(Key, entry)], [extended.Put()], cancellationToken)).Succeeded)
             {
                 return;
             }
         }
+    }
+
+    /// <summary>The record that replaces the stored one; null if that already says as much.</summary>
+    internal AbandonedTimeline? AddTo(AbandonedTimeline? stored)
+    {
+        if (stored?.SystemIdentifier != SystemIdentifier)
+        {
+            return this;
+        }
+
+        var known = stored.Unled ?? [];
+        int[] unled = [.. known.Union(Unled ?? [])];
+        if (stored.Timeline >= Timeline && unled.Length == known.Count)
+        {
+            return null;
+        }
+
+        return new(SystemIdentifier, Math.Max(stored.Timeline, Timeline)) { Unled = unled };
     }
 }

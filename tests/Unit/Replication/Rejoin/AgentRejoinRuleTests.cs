@@ -37,7 +37,23 @@ public sealed class AgentRejoinRuleTests
         var own = Situation(new TimelineHistory(timeline, timeline == 1 ? [] : [new(1, new Lsn(90))]), 600);
         var situation = own with { Upstream = Leader with { History = Leader.History with { Timeline = 3 } } };
 
-        var plan = RejoinRule.DecideForAgent(situation, new RejoinOptions(), replaced, hasRewrittenWal: false, skippedTimeline: 2);
+        var plan = RejoinRule.DecideForAgent(situation, new RejoinOptions(), replaced, hasRewrittenWal: false, new("1", 2));
+
+        Assert.Equal(expected, plan.Method);
+    }
+
+    /// <summary>The leaders had timelines 1, 4 and 5. Two standbys were promoted manually, to 2 and 3.</summary>
+    [Theory]
+    [InlineData(2, RejoinMethod.Impossible)]
+    [InlineData(3, RejoinMethod.Impossible)]
+    [InlineData(4, RejoinMethod.Rewind)]
+    internal void A_timeline_without_a_leader_is_left_to_an_operator_after_further_failovers(int timeline, RejoinMethod expected)
+    {
+        var own = Situation(new TimelineHistory(timeline, [new(1, new Lsn(90))]), 600);
+        var situation = own with { Upstream = Leader with { History = Leader.History with { Timeline = 5 } } };
+        var abandoned = new AbandonedTimeline("1", 3) { Unled = [2, 3] };
+
+        var plan = RejoinRule.DecideForAgent(situation, new RejoinOptions(), replacedTimeline: 4, hasRewrittenWal: false, abandoned);
 
         Assert.Equal(expected, plan.Method);
     }

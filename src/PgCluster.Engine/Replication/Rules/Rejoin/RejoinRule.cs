@@ -22,11 +22,14 @@ internal static class RejoinRule
     /// Decides an automatic rejoin, which discards only WAL that a promotion has abandoned. Extra WAL on the leader's own timeline, or on a
     /// later one unknown to the leader, was lost by the leader, and this node may have the only copy.
     /// </summary>
-    /// <param name="replacedTimeline">The highest timeline known to be abandoned, besides those before the leader's own.</param>
+    /// <param name="replacedTimeline">
+    /// The highest timeline known to be abandoned, besides those before the leader's own. It is
+    /// <see cref="int.MaxValue"/> for a node that has streamed from this leader.
+    /// </param>
     /// <param name="hasRewrittenWal">True when the node has written WAL at positions where the leader has other WAL.</param>
-    /// <param name="skippedTimeline">See <see cref="AbandonedTimeline"/>. No leader has replaced it by taking a higher number.</param>
+    /// <param name="abandoned">A promotion that skips such a timeline does not replace it.</param>
     public static RejoinPlan DecideForAgent(
-        RejoinSituation situation, RejoinOptions options, int replacedTimeline, bool hasRewrittenWal, int skippedTimeline = 0)
+        RejoinSituation situation, RejoinOptions options, int replacedTimeline, bool hasRewrittenWal, AbandonedTimeline? abandoned = null)
     {
         var (node, upstream) = situation;
         var plan = Decide(situation, options);
@@ -37,7 +40,9 @@ internal static class RejoinRule
 
         var isSameLine = node.History.ForkFrom(upstream.History) is { Lsn: null };
         var timeline = node.History.Timeline;
-        var isReplaced = timeline <= replacedTimeline || (timeline < upstream.History.Timeline && timeline > skippedTimeline);
+        var isPassed = timeline < upstream.History.Timeline && timeline > (abandoned?.Timeline ?? 0);
+        var isUnled = replacedTimeline != int.MaxValue && abandoned?.Unled?.Contains(timeline) == true;
+        var isReplaced = !isUnled && (timeline <= replacedTimeline || isPassed);
         if (Compare(node, upstream).Method != RejoinMethod.Follow && (isSameLine || !isReplaced))
         {
             return plan with
