@@ -59,6 +59,9 @@ public sealed class GeneratedEtcdTests : IDisposable
     {
         Form(EtcdIdentity.New("shop"), "a", "b", "c");
         await WriteAsync("a", "old");
+
+        // etcd flushes the fact that an entry is committed only with the next entry, and a forced start discards uncommitted ones.
+        await WriteAsync("a", "old");
         Stop("a", "b", "c");
         Start("a", EtcdIdentity.New("shop"), "--force-new-cluster");
         await WriteAsync("a", "new");
