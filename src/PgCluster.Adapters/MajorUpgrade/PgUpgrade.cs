@@ -67,6 +67,7 @@ internal sealed partial class PgUpgrade(
     /// <summary>Upgrades a stopped server. The new files are not flushed.</summary>
     internal async Task LinkAsync(CancellationToken cancellationToken)
     {
+        await VerifyOwnerCodeAsync(cancellationToken);
         await using var old = new TemporaryServer(server, "upgrade", oldData);
         var jobs = Invariant($"--jobs={Math.Min(Environment.ProcessorCount, 8)}");
         await RunAsync(["--link", "--no-sync", jobs, $"--old-options={OptionsOf(old, server)}"], cancellationToken);
@@ -86,6 +87,23 @@ internal sealed partial class PgUpgrade(
         {
             throw version.Unavailable(
                 $"could not start a temporary server: {temporary.StopCause ?? ConfigurationCheck.Summarize(temporary.Log)}");
+        }
+    }
+
+    /// <summary>Starts the old server as pg_upgrade does: it changes no table, and retains the WAL for its archive and slots.</summary>
+    private async Task VerifyOwnerCodeAsync(CancellationToken cancellationToken)
+    {
+        await using var old = new TemporaryServer(server, "upgrade", oldData) { User = survey.Superuser };
+        string[] arguments = ["-b", "--max_slot_wal_keep_size=-1", survey.Archives ? "--archive_mode=on" : "--archive_mode=off"];
+        await StartAsync(old, server, arguments, [], cancellationToken);
+        try
+        {
+            await OwnerCodeGuard.VerifyAsync(server, old, cancellationToken);
+        }
+        finally
+        {
+            // After an immediate shutdown, the undo would lose the unlogged tables.
+            await old.StopAsync(CancellationToken.None);
         }
     }
 

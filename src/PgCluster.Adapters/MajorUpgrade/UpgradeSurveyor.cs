@@ -45,13 +45,9 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
         """;
 
     // The columns for ICU locales have different names in each version.
-    private const string DatabaseSql = $"""
-        WITH {OwnerCode.Definition}
+    private const string DatabaseSql = """
         SELECT json_build_object(
             'name', datname,
-            'owner_code', (
-                SELECT json_agg(format('%s calls %s', pg_describe_object(catalog, object, 0), function::regprocedure) ORDER BY object)
-                FROM owner_code),
             'relations', (SELECT count(*) FROM pg_class WHERE oid >= 16384),
             'tables', (SELECT count(*) FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p')),
             'large_objects', (SELECT count(*) FROM pg_largeobject_metadata),
@@ -87,16 +83,12 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
         return survey with { Databases = databases };
     }
 
-    /// <summary>For the steps that precede pg_upgrade. The plan has made the same check, but it may be hours old.</summary>
+    /// <summary>For the first steps, so that they fail before clients wait. The plan has the same check, but may be hours old.</summary>
     /// <exception cref="PgClusterException">An ordinary role's code could run as a superuser, or a database is unreadable.</exception>
     internal async Task<UpgradeSurvey> ReadRestorableAsync(CancellationToken cancellationToken)
     {
         var survey = await ReadAsync(cancellationToken);
-        if (UpgradeDataChecks.OwnerCode(survey) is [var refusal])
-        {
-            throw new PgClusterException(Reason.NotPermitted, refusal.Evidence) { Remedy = refusal.Remedy };
-        }
-
+        OwnerCodeGuard.Refuse(survey.Databases);
         if (survey.Databases.FirstOrDefault(database => database.Error is not null) is { } unread)
         {
             throw server.Unavailable($"could not be examined in database {unread.Name}: {unread.Error}");
@@ -121,7 +113,9 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
             var login = server.Options with { Database = database.Name, ConnectTimeout = QueryTimeout };
             await using var sql = new PostgresConnection(login, server.Time, server.Logger);
             var json = await sql.ScalarAsync(DatabaseSql, QueryTimeout, cancellationToken);
-            return JsonSerializer.Deserialize(json!, EngineJson.Default.SurveyedDatabase)!;
+            await using var session = await sql.OpenAsync(cancellationToken);
+            var ownerCode = await OwnerCodeGuard.FindAsync(session, cancellationToken);
+            return JsonSerializer.Deserialize(json!, EngineJson.Default.SurveyedDatabase)! with { OwnerCode = ownerCode };
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

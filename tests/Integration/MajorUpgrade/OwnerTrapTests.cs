@@ -40,6 +40,8 @@ public sealed class OwnerTrapTests
         await StepAsync("a change of settings", () => lab.ApplySettingsAsync(new() { ["maintenance_work_mem"] = "70MB" }));
         await StepAsync("a backup and its restores", () => RestoreAsync(lab));
         await StepAsync("the plan of a major upgrade", () => RefuseUpgradeAsync(lab));
+        await StepAsync("the removal of the refused objects", () => RemoveRefusedAsync(lab));
+        await StepAsync("changes during a rehearsal and an upgrade", () => ChangeSchemaMeanwhileAsync(lab));
         await StepAsync("a major upgrade with its rehearsal", () => UpgradeAsync(lab));
     }
 
@@ -228,7 +230,7 @@ public sealed class OwnerTrapTests
         Assert.Equal(Reason.NotPermitted, error.Reason);
     }
 
-    private static async Task UpgradeAsync(MajorLab lab)
+    private static async Task RemoveRefusedAsync(MajorLab lab)
     {
         foreach (var database in Databases)
         {
@@ -238,6 +240,38 @@ public sealed class OwnerTrapTests
         }
 
         await lab.UntilHealthyAsync();
+    }
+
+    /// <summary>The agent creates each of these directories after its first search, and then runs initdb.</summary>
+    private static async Task ChangeSchemaMeanwhileAsync(MajorLab lab)
+    {
+        const string Trap = "CREATE TABLE traps.late (id int, twin int GENERATED ALWAYS AS (id * traps.fire('late')::int) STORED)";
+        var rehearsal = lab.Request with { SkipRehearsal = false, RehearseOnly = true };
+        var primary = await lab.PrimaryAsync();
+        foreach (var (request, directory) in new[] { (rehearsal, "pgcluster-rehearsal"), (lab.Request, "pgcluster-upgrade") })
+        {
+            await using (var owner = await OpenAsync(lab.PortOf(primary), Shop))
+            {
+                var running = (await lab.PlanAsync(request)).RunAsync(null, Token);
+                await Poll.UntilAsync("the search is done", () => Directory.Exists($"{lab.DataOf(primary)}.{directory}"));
+                await OwnerTraps.RunAsync(owner, Trap);
+                Assert.Contains("column twin of table traps.late", (await running).Error, StringComparison.Ordinal);
+            }
+
+            await lab.UntilAllRunAsync(lab.Old);
+            await using var again = await OpenAsync(lab.PortOf(primary), Shop);
+            await OwnerTraps.RunAsync(again, "DROP TABLE traps.late");
+        }
+
+        await using var renaming = await OpenAsync(lab.PortOf(primary), Shop);
+        var planned = await lab.PlanAsync(rehearsal);
+        await OwnerTraps.ExchangeSchemasWhileAsync(renaming, async () =>
+            Assert.Contains("was changed during its dump", (await planned.RunAsync(null, Token)).Error, StringComparison.Ordinal));
+        await lab.UntilHealthyAsync();
+    }
+
+    private static async Task UpgradeAsync(MajorLab lab)
+    {
         await lab.UpgradeAsync(lab.Request with { SkipRehearsal = false });
 
         await using var reader = await OpenAsync(await PrimaryPortAsync(lab), Shop);

@@ -15,18 +15,13 @@ internal sealed class RestoredDatabase(TemporaryServer server, NpgsqlConnection 
         """;
 
     // A key is a unique index on plain NOT NULL columns. Virtual generated columns are not stored.
-    // The planner evaluates the expressions of indexes and statistics, which can also reach the constraints of any domain.
-    private const string TablesSql = $"""
-        WITH {OwnerCode.Definition},
-          exposed AS (
-            SELECT DISTINCT relation FROM stored WHERE catalog IN ('pg_class', 'pg_statistic_ext') AND tree <> '' AND (
-              (catalog, object) IN (SELECT catalog, object FROM owner_code) OR EXISTS (SELECT FROM owner_code WHERE relation = 0)))
+    private const string TablesSql = """
         SELECT c.oid::int8, format('%I.%I', n.nspname, c.relname), coalesce(pg_relation_filenode(c.oid), 0)::int8, c.oid < 16384,
             c.relisshared, c.relpersistence = 'u', c.relkind = 'm', CASE WHEN c.relispartition THEN pg_partition_root(c.oid)::text END,
             a.attnum::int4, a.attname::text, quote_ident(a.attname), format_type(a.atttypid, a.atttypmod),
             coalesce(a.attnum = ANY (k.columns), false), a.attgenerated <> '', a.attidentity = 'a',
             coalesce(NOT l.collisdeterministic, false), CASE WHEN a.atthasmissing THEN array_to_string(a.attmissingval, '') END,
-            (SELECT rolname::text FROM pg_roles WHERE oid = c.relowner AND NOT rolsuper AND c.oid IN (SELECT relation FROM exposed))
+            (SELECT rolname::text FROM pg_roles WHERE oid = c.relowner AND NOT rolsuper)
         FROM pg_class c
         JOIN pg_namespace n ON n.oid = c.relnamespace
         LEFT JOIN LATERAL (
@@ -63,6 +58,7 @@ internal sealed class RestoredDatabase(TemporaryServer server, NpgsqlConnection 
 
     internal async Task<List<TableDefinition>> ReadTablesAsync(CancellationToken cancellationToken)
     {
+        var exposed = await OwnerCodeSearch.FindExposedTablesAsync(connection, cancellationToken);
         await using var command = Command(TablesSql);
         await using var reader = await command.ExecuteReaderAsync(cancellationToken);
         List<TableDefinition> tables = [];
@@ -77,7 +73,7 @@ internal sealed class RestoredDatabase(TemporaryServer server, NpgsqlConnection 
                     IsUnlogged = reader.GetBoolean(5),
                     IsMaterializedView = reader.GetBoolean(6),
                     PartitionOf = Text(reader, 7),
-                    Reader = Text(reader, 17),
+                    Reader = exposed.Contains((uint)reader.GetInt64(0)) ? Text(reader, 17) : null,
                 });
             }
 

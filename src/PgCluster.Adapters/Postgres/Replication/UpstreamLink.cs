@@ -50,11 +50,15 @@ internal sealed class UpstreamLink
     internal (string ConnectionInfo, Dictionary<string, string?> Environment) SuperuserArguments(string application) =>
         Arguments(Superuser, application);
 
+    /// <summary>For pg_dump.</summary>
+    internal (string ConnectionInfo, Dictionary<string, string?> Environment) SuperuserArguments(string application, string database) =>
+        Arguments(Superuser.With("dbname", database), application);
+
     /// <summary>A connection as the superuser.</summary>
     internal Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken) =>
         _database.OpenAsync(database => OpenAsync(database, cancellationToken), cancellationToken);
 
-    private async Task<NpgsqlConnection> OpenAsync(string database, CancellationToken cancellationToken)
+    internal async Task<NpgsqlConnection> OpenAsync(string database, CancellationToken cancellationToken)
     {
         var connection = new NpgsqlConnection(Build(Superuser, database));
         try

@@ -130,6 +130,21 @@ internal sealed class PostgresConnection : IAsyncDisposable
         }
     }
 
+    /// <summary>The first column of all rows, which must be text.</summary>
+    internal static async Task<List<string>> ColumnAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
+    {
+        using var cancellation = QueryCancellation.Relay(cancellationToken, out var token);
+        await using var command = new NpgsqlCommand(sql, connection);
+        await using var row = await command.ExecuteReaderAsync(token);
+        List<string> values = [];
+        while (await row.ReadAsync(token))
+        {
+            values.Add(row.GetString(0));
+        }
+
+        return values;
+    }
+
     /// <summary>Never null: the driver would then read the file itself, and it throws at lines that libpq skips.</summary>
     private string PasswordFor(string database) => _options.Password
         ?? PasswordFile.Lookup(_passFile, _options.Host, _options.Port, database, _options.User)

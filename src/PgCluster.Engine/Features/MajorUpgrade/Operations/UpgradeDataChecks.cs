@@ -42,12 +42,11 @@ internal static class UpgradeDataChecks
     }
 
     /// <summary>A rehearsal restores the same objects as a superuser, so this check stops it too.</summary>
-    public static PreflightCheck[] OwnerCode(UpgradeSurvey survey) => About(
-        survey.Databases.SelectMany(database => (database.OwnerCode ?? []).Select(call => $"{call} in {database.Name}")),
+    public static PreflightCheck[] OwnerCode(IEnumerable<SurveyedDatabase> databases) => About(
+        databases.SelectMany(database => (database.OwnerCode ?? []).Select(call => $"{call} in {database.Name}")),
         new("OwnerCode", CheckStatus.Failed, "pg_upgrade could run these calls as a superuser, but an ordinary role controls them",
-            "for an SQL function, add a SET clause such as ALTER FUNCTION f SET search_path FROM CURRENT, which prevents inlining; "
-                + "otherwise drop the calling objects for the upgrade, or review the function or domain and make a superuser its owner, "
-                + "unless it is SECURITY DEFINER",
+            "review each function or domain, and make a superuser its owner until the upgrade is done, unless it is SECURITY DEFINER; "
+                + "or drop the calling objects for the upgrade",
             Reason.NotPermitted));
 
     /// <param name="available">The default version of each extension of the new programs.</param>

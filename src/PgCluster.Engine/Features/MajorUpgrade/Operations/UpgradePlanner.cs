@@ -49,7 +49,7 @@ internal sealed class UpgradePlanner(ClusterScope cluster)
 
         // A rehearsal may run weeks ahead, so an obstacle of the moment is only reported.
         checks.AddRange([.. unread, .. PendingPackages.Excuse(trials.SelectMany(trial => trial.Checks), request.AwaitingPackages ?? [])]);
-        checks.AddRange(survey is null ? [] : UpgradeDataChecks.OwnerCode(survey));
+        checks.AddRange(survey is null ? [] : UpgradeDataChecks.OwnerCode(survey.Databases));
         checks.AddRange(request.RehearseOnly ? ofCutover.Select(Soften) : ofCutover);
         return assessment with { Checks = [.. checks.Distinct()] };
     }
