@@ -126,6 +126,19 @@ Describe 'Invoke-PgQuery' -Tag Cluster {
         (Invoke-PgQuery 'CREATE TEMP TABLE t (v int[]); PREPARE p AS SELECT 1; INSERT INTO t VALUES (@v); SELECT v FROM t WHERE v = @v' @{ v = 1, 2 }).v | Should -Be 1, 2
     }
 
+    It 'checks a list without an operator of the search_path' {
+        Invoke-PgQuery @'
+CREATE SCHEMA hooked;
+CREATE FUNCTION hooked.refuse(oid, oid) RETURNS boolean LANGUAGE plpgsql AS 'BEGIN RAISE ''the trap ran''; END';
+CREATE OPERATOR hooked.= (LEFTARG = oid, RIGHTARG = oid, FUNCTION = hooked.refuse)
+'@
+        (Invoke-PgQuery 'SET search_path = hooked, pg_catalog; SELECT cardinality(@x::int[]) AS n' @{ x = 1, 2 }).n | Should -Be 2
+    }
+
+    It 'names a value that is the result of a command without output' {
+        { Invoke-PgQuery 'SELECT 1 <> ALL(@keep)' @{ keep = 1..3 | Where-Object { $_ -gt 5 } } } | Should -Throw '@keep*@(...)*'
+    }
+
     It 'reports a value that the SQL does not use' {
         { Invoke-PgQuery 'DELETE FROM u WHERE name NOT IN ($1)' ann, bob } | Should -Throw '*$2*does not use*'
         { Invoke-PgQuery "DELETE FROM u WHERE name <> '@keep'" @{ keep = 'ann' } } | Should -Throw '*in quotes*'

@@ -35,7 +35,9 @@ Describe 'Settings' -Tag Cluster {
         @{ Call = 'vacuum_cost_delay 100us'; Value = '100us' }, @{ Call = 'vacuum_cost_delay ([timespan]1000)'; Value = '100us' }
         @{ Call = 'statement_timeout 500'; Value = '500' }, @{ Call = '@{ checkpoint_timeout = 45s }'; Value = '45s' }
         @{ Call = 'shop.version 1.10'; Value = '1.10' }, @{ Call = "@{ 'shop.code' = 007 }"; Value = '007' }
-        @{ Call = '@{ log_file_mode = 0400 }'; Value = '0400' }
+        @{ Call = '@{ log_file_mode = 0400 }'; Value = '0400' }, @{ Call = '([ordered]@{ log_file_mode = 0400 })'; Value = '0400' }
+        @{ Call = "-InputObject ('Name,Value,Unit', 'statement_timeout,30,s' | ConvertFrom-Csv)"; Value = '30s' }
+        @{ Call = "-InputObject ('Name,Value,Unit', 'temp_buffers,2048,8kB' | ConvertFrom-Csv)"; Value = '16MB' }
     ) {
         $plan = & ([scriptblock]::Create("Set-PgClusterSetting $Call -WhatIf")) 3>$null
         $plan[0].NewValue | Should -BeExactly $Value
@@ -49,8 +51,25 @@ Describe 'Settings' -Tag Cluster {
         { $delay = 5s; Set-PgClusterSetting auto_explain.log_min_duration $delay -WhatIf }
         { @{ lock_timeout = 5s } | Set-PgClusterSetting -WhatIf }
         { Set-PgClusterSetting search_path public, 007 -WhatIf }
+        { $table = @{ log_file_mode = 0400 }; Set-PgClusterSetting $table -WhatIf }
+        { $table = @{ 'shop.cache' = 64MB }; Set-PgClusterSetting $table -WhatIf }
     ) {
         $_ | Should -Throw '*in quotes*'
+    }
+
+    It 'refuse a value that would be changed: <Cause>' -ForEach @(
+        @{ Cause = 'round'; Call = { Set-PgClusterSetting log_rotation_age ([timespan]'0:0:20') -WhatIf } }
+        @{ Cause = 'fraction'; Call = { Set-PgClusterSetting @{ max_connections = 250.5 } -WhatIf } }
+        @{ Cause = 'DateKind'; Call = { '{"Name":"shop.since","Value":"2026-03-01T10:00:00+02:00"}' | ConvertFrom-Json | Set-PgClusterSetting -WhatIf } }
+        @{ Cause = 'column Cluster'; Call = { 'Cluster,Name,Value', '"",work_mem,8MB' | ConvertFrom-Csv | Set-PgClusterSetting -WhatIf } }
+    ) {
+        $Call | Should -Throw "*$Cause*"
+    }
+
+    It 'of the cluster can be piped back' {
+        $rows = Get-PgClusterSetting | Where-Object Source -EQ Cluster
+        $rows.Name | Should -Contain pgcluster.revision
+        $rows | Set-PgClusterSetting -WhatIf 3>$null | Should -BeNullOrEmpty
     }
 
     It 'that weaken a guarantee need a confirmation' {

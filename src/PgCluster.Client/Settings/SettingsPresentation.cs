@@ -9,6 +9,9 @@ internal static class SettingsPresentation
     /// <summary>False for a setting that another cluster must not get.</summary>
     public static bool IsCopied(string name) => SettingPolicy.IsMerged(name, null);
 
+    /// <summary>True for the agent's mark in the managed settings, which is listed with them.</summary>
+    public static bool IsRevision(string name) => name == SettingPolicy.Revision;
+
     /// <summary>True when the change weakens a guarantee or locks clients out.</summary>
     public static bool NeedsConfirmation(OperationPlan plan) =>
         plan.Checks.Any(check => check is { Status: CheckStatus.Warning, Name: SettingsChecks.Guarantees or AccessChecks.Sessions });

@@ -77,6 +77,7 @@ internal sealed class WrittenNumbers(InvocationInfo invocation)
             entry => LiteralsIn(entry.Item2, $"{(entry.Item1 as ConstantExpressionAst)?.Value}")),
         ArrayLiteralAst list => list.Elements.SelectMany(item => LiteralsIn(item, key: null)),
         ArrayExpressionAst list => list.SubExpression.Statements.SelectMany(item => LiteralsIn(item, key: null)),
+        ConvertExpressionAst { Child: HashtableAst table } => LiteralsIn(table, key),
         ParenExpressionAst parentheses => LiteralsIn(parentheses.Pipeline, key),
         PipelineAst { PipelineElements: [CommandExpressionAst only] } => LiteralsIn(only.Expression, key),
         _ => [],

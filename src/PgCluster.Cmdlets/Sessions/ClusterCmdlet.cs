@@ -196,7 +196,13 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
             && !(Input.IsPiped(nameof(ConfigFile)) && ObjectOrigins.Of(Input.Record) is not null);
         if (lacksFile || Cluster is [] || Cluster?.Contains("") == true)
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"-{(lacksFile ? nameof(ConfigFile) : nameof(Cluster))} is empty")
+            var parameter = lacksFile ? nameof(ConfigFile) : nameof(Cluster);
+            if (Input.IsPiped(parameter))
+            {
+                throw new PgClusterException(Reason.InvalidArgument, $"the column {parameter} is empty in a row of the input; fill it in");
+            }
+
+            throw new PgClusterException(Reason.InvalidArgument, $"-{parameter} is empty")
             {
                 Remedy = "specify the cluster",
             };

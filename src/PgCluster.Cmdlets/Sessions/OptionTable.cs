@@ -44,6 +44,13 @@ internal static class OptionTable
                 var cause = $"the value of {name} is a {other.GetType().Name}";
                 throw new PgClusterException(Reason.InvalidArgument, $"{cause}; specify a text, a number, a Boolean or a TimeSpan");
             }
+
+            if (ObjectOrigins.Unwrap(item) is DateTime or DateTimeOffset)
+            {
+                throw new PgClusterException(
+                    Reason.InvalidArgument,
+                    $"the value of {name} is a date, which has no one text; specify a text, or use ConvertFrom-Json -DateKind String");
+            }
         }
 
         return Text(value);

@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Globalization;
 using System.Management.Automation;
 
 namespace PgCluster.Cmdlets;
@@ -51,9 +52,18 @@ internal sealed record SettingAssignment(string Name, string Value, bool IsNumbe
             throw Invalid($"the input has the unknown column '{unknown}'", "rename it to Node or Cluster, or omit it with Select-Object");
         }
 
-        return value is null && row.Properties["Source"] is null && string.IsNullOrWhiteSpace($"{cell}")
-            ? throw Invalid($"the row of {name} has no value", $"for an empty value, run Set-PgClusterSetting {name} ''")
-            : Of(name, value ?? cell, written);
+        if (value is not null)
+        {
+            return Of(name, value, written);
+        }
+
+        if (row.Properties["Source"] is null && string.IsNullOrWhiteSpace($"{cell}"))
+        {
+            throw Invalid($"the row of {name} has no value", $"for an empty value, run Set-PgClusterSetting {name} ''");
+        }
+
+        var assignment = Of(name, cell, written);
+        return assignment.WithUnit(OptionTable.Text(row.Properties[nameof(ClusterSetting.Unit)]?.Value).Trim());
     }
 
     /// <summary>Values with the same nodes share one rollout.</summary>
@@ -74,6 +84,20 @@ internal sealed record SettingAssignment(string Name, string Value, bool IsNumbe
                    Nodes = values.Key.Length == 0 ? null : values.Key.Split(','),
                },
         ];
+    }
+
+    /// <summary>A bare number counts the units of the row's column Unit, which can be a multiple such as 8kB, as in pg_settings.</summary>
+    private SettingAssignment WithUnit(string unit)
+    {
+        var isCount = decimal.TryParse(Value, NumberStyles.Float, CultureInfo.InvariantCulture, out var count) && count > 0;
+        if (unit.Length == 0 || !isCount || LostUnit is not null)
+        {
+            return this;
+        }
+
+        var letters = unit.TrimStart("0123456789".ToCharArray());
+        var multiple = letters.Length == unit.Length ? 1 : decimal.Parse(unit[..^letters.Length], CultureInfo.InvariantCulture);
+        return this with { Value = string.Create(CultureInfo.InvariantCulture, $"{count * multiple}{letters}"), IsNumber = false };
     }
 
     private static PgClusterException Invalid(string message, string remedy) => new(Reason.InvalidArgument, message) { Remedy = remedy };

@@ -24,6 +24,9 @@ internal static class SettingValue
         _ => text,
     };
 
+    /// <summary>How many of a setting's units the text is; null if it is no quantity.</summary>
+    public static double? CountUnits(string text, string unit) => Amount(text, unit) / Amount(unit, null);
+
     /// <summary>-1 disables many settings, and is not scaled.</summary>
     private static double? Amount(string text, string? defaultUnit)
     {

@@ -8,11 +8,12 @@ namespace PgCluster.Adapters.Postgres;
 /// </summary>
 internal static class ListParameters
 {
-    // The driver prepares through the protocol, so from_sql excludes the user's own prepared statements.
+    // The driver prepares through the protocol, so from_sql excludes the user's own prepared statements. The session has the
+    // search_path of the database's owner, so every name is qualified.
     private const string ArrayParameters = """
-        SELECT t.typcategory = 'A'
+        SELECT t.typcategory OPERATOR(pg_catalog.=) 'A'
         FROM pg_catalog.pg_prepared_statements s, pg_catalog.unnest(s.parameter_types) WITH ORDINALITY p (type, number)
-        JOIN pg_catalog.pg_type t ON t.oid = p.type::pg_catalog.oid
+        JOIN pg_catalog.pg_type t ON t.oid OPERATOR(pg_catalog.=) p.type::pg_catalog.oid
         WHERE NOT s.from_sql
         ORDER BY p.number
         """;

@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Management.Automation;
+using System.Management.Automation.Internal;
 using System.Security;
 using PgCluster.Cmdlets;
 
@@ -56,10 +57,17 @@ internal sealed class QueryValues
             _warnings.Add($"PowerShell passes {literal} in {name} as the number {NumberText.Plain(value)}. For a text, write '{literal}'.");
         }
 
+        if (ReferenceEquals(value, AutomationNull.Value))
+        {
+            throw new PgClusterException(
+                Reason.InvalidArgument,
+                $"{name} is the result of a command without output; write @(...) around it for a list, or pass $null");
+        }
+
         return ObjectOrigins.Unwrap(value) switch
         {
             PSCustomObject or IDictionary or SecureString => throw new PgClusterException(
-                Reason.InvalidArgument, "a parameter has no SQL equivalent; convert it to text, for example with ConvertTo-Json"),
+                Reason.InvalidArgument, $"{name} has no SQL equivalent; convert it to text, for example with ConvertTo-Json"),
             IEnumerable items and not (string or byte[]) =>
                 items.Cast<object?>().Select(item => Plain(name, item, LiteralOf(item))).ToArray(),
             var plain => plain,

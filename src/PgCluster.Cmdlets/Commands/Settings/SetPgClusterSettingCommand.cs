@@ -96,6 +96,12 @@ public sealed class SetPgClusterSettingCommand : SettingsCmdlet
             return Task.CompletedTask;
         }
 
+        if (CopiesInput && Value is null && SettingsPresentation.IsRevision(_current[0].Name))
+        {
+            pipeline.Warning($"{_current[0].Name} is skipped, because the agent manages it.");
+            return Task.CompletedTask;
+        }
+
         if (InputObject is not null && Value is null)
         {
             _row?.VerifyValue(pipeline.Warning);

@@ -101,10 +101,6 @@ internal sealed record SettingsProposal(
             : throw new PgClusterException(
                 Reason.NodeNotFound, $"no node is named {scope}; the nodes are {string.Join(", ", config.Nodes.Select(n => n.Name))}");
 
-    /// <summary>True if the setting is a plain count, or has this unit by default, as checkpoint_timeout has s.</summary>
-    private static bool KeepsMeaningWithout(string unit, ServerSetting? setting) =>
-        setting is { Type: "integer" or "real" } && (string.IsNullOrEmpty(setting.Unit) || setting.Unit == unit);
-
     private static SettingValues Apply(
         SettingValues values, (string Scope, string Name, string? Value) edit, SettingValues? before, NodeConfiguration server,
         SettingsRequest request)
@@ -126,12 +122,7 @@ internal sealed record SettingsProposal(
                 "the secret of that revision is no longer stored; write it into the file, or ******** to keep the current one",
             SettingSecrets.Mask when stored is null => "the value is masked, and the cluster does not store the secret",
             _ when scope != SettingValues.AllNodes && StandbyLimits.Names.Contains(name) => "it must have the same value on all nodes",
-            "0" or "-1" => null,
-            _ when SettingText.IsMemory(setting) && request.Numbers?.Contains(name, StringComparer.OrdinalIgnoreCase) == true =>
-                $"the number {value} has no unit; write the size in quotes, for example '64MB'",
-            _ when request.LostUnits?.GetValueOrDefault(name) is { } unit && !KeepsMeaningWithout(unit, setting) =>
-                $"PowerShell has removed the unit {unit} from the number {value}; write the value in quotes, for example '30s'",
-            _ => null,
+            _ => SettingNumbers.FindChangedMeaning(name, value, setting, request),
         };
         return problem is null
             ? values.With(scope, name, value == SettingSecrets.Mask ? stored : value is null ? null : SettingText.Normalize(value, setting))
