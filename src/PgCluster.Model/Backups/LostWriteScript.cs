@@ -37,7 +37,7 @@ internal static class LostWriteScript
         CREATE FUNCTION pg_temp.as_owner(text[], text) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN pg_temp.run($1, $2); END';
         GRANT EXECUTE ON FUNCTION pg_temp.run, pg_temp.as_owner TO PUBLIC;
         CREATE PROCEDURE pg_temp.repeat_rows(schemas text[]) LANGUAGE plpgsql AS $$
-        DECLARE job record; target record;
+        DECLARE job record; target record; lent text; regrant text;
         BEGIN
           FOR job IN SELECT relation, array_agg(statement ORDER BY number) AS statements FROM pg_temp.lost_rows
             GROUP BY relation ORDER BY min(number)
@@ -47,7 +47,7 @@ internal static class LostWriteScript
               IF NOT FOUND THEN RAISE 'the schema of % does not exist', job.relation; END IF;
             END IF;
             EXECUTE format('LOCK TABLE ONLY %s IN ROW EXCLUSIVE MODE', job.relation);
-            SELECT c.oid, rolname, rolsuper, relforcerowsecurity AS is_forced INTO STRICT target
+            SELECT c.oid, relowner, relnamespace, rolname, rolsuper, relforcerowsecurity AS is_forced INTO STRICT target
             FROM pg_class c JOIN pg_roles r ON r.oid = relowner WHERE c.oid = job.relation::regclass;
             IF target.rolsuper AND EXISTS (
               SELECT FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_temp.untrusted_schemas u ON u.oid = typnamespace
@@ -56,6 +56,17 @@ internal static class LostWriteScript
               RAISE 'a superuser owns %, but an ordinary role could replace the type of a column', job.relation
                 USING HINT = 'Make that role the owner of the table.';
             END IF;
+            IF NOT has_schema_privilege(target.relowner, target.relnamespace, 'USAGE') THEN
+              RAISE 'the owner of % cannot use its schema', job.relation
+                USING HINT = format('Run GRANT USAGE ON SCHEMA %s TO %I first.', target.relnamespace::regnamespace, target.rolname);
+            END IF;
+            -- An owner can grant itself what it lacks. Revoking that also revokes its privileges on columns.
+            SELECT string_agg(name, ', ') INTO lent FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS name
+            WHERE NOT has_table_privilege(target.relowner, target.oid, name);
+            SELECT string_agg(format('GRANT %s (%I) ON %s TO %I', privilege_type, attname, job.relation, target.rolname), '; ')
+            INTO regrant FROM pg_attribute, aclexplode(attacl)
+            WHERE attrelid = target.oid AND NOT attisdropped AND grantee = target.relowner;
+            IF lent IS NOT NULL THEN EXECUTE format('GRANT %s ON %s TO %I', lent, job.relation, target.rolname); END IF;
             CREATE TEMP TABLE lost_job AS SELECT job.statements, string_agg(quote_ident(name), ', ' ORDER BY place) || ', pg_temp' AS path
             FROM unnest(schemas) WITH ORDINALITY AS s (name, place)
             WHERE name = 'pg_catalog' OR NOT target.rolsuper OR name NOT IN (SELECT nspname FROM pg_temp.untrusted_schemas);
@@ -63,6 +74,7 @@ internal static class LostWriteScript
             IF target.is_forced THEN EXECUTE format('ALTER TABLE %s NO FORCE ROW LEVEL SECURITY', job.relation); END IF;
             CREATE INDEX ON pg_temp.lost_job (pg_temp.as_owner(statements, path));
             IF target.is_forced THEN EXECUTE format('ALTER TABLE %s FORCE ROW LEVEL SECURITY', job.relation); END IF;
+            IF lent IS NOT NULL THEN EXECUTE format('REVOKE %s ON %s FROM %I; %s', lent, job.relation, target.rolname, regrant); END IF;
             DROP TABLE pg_temp.lost_job;
           END LOOP;
         END $$;

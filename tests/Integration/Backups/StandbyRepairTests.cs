@@ -57,6 +57,28 @@ public sealed class StandbyRepairTests(BackupLab lab) : IClassFixture<BackupLab>
     }
 
     [Fact]
+    public async Task The_repair_of_a_standby_that_streams_without_a_database_fails_and_names_the_cure()
+    {
+        await lab.WaitUntilLedAndSoundAsync();
+        var (damaged, _) = await StandbysAsync();
+        await lab.WriteAsync("CREATE DATABASE spare");
+        var oid = await lab.WriteAsync("SELECT oid::text FROM pg_database WHERE datname = 'spare'");
+        await lab.WriteAsync("CHECKPOINT");
+        await lab.UntilAllAsync("SELECT count(*)::text FROM pg_database WHERE datname = 'spare'", "1");
+        var stop = new NodeSuspensionRequest { Node = damaged, ShutDown = true, Force = true, Actor = "it@here" };
+        await BackupLab.SucceedAsync(await lab.Cluster.PrepareAsync(stop, Token));
+        Directory.Delete(Path.Combine(lab.DataOf(damaged), "base", oid), recursive: true);
+
+        var repair = await lab.Cluster.PrepareAsync(new RepairRequest { Node = damaged, Actor = "it@here" }, Token);
+        var report = await repair.RunAsync(null, Token);
+
+        Assert.Contains("streams, but", report.Error, StringComparison.Ordinal);
+        Assert.Contains("-Method Clone", report.Error, StringComparison.Ordinal);
+        await lab.WriteAsync("DROP DATABASE spare");
+        await lab.Cluster.ResumeNodeAsync(damaged, "it@here", Token);
+    }
+
+    [Fact]
     public async Task A_standby_that_cannot_replay_the_WAL_after_the_backup_gets_a_base_backup()
     {
         await lab.WaitUntilLedAndSoundAsync();

@@ -115,15 +115,19 @@ public sealed class OwnerTrapTests
             ],
             rows.Select(write => $"{write.Kind} {write.Table}").Order(StringComparer.Ordinal));
 
+        await using var reader = await OpenAsync(lab.PortOf("pg02"), Shop);
+        await OwnerTraps.RunAsync(
+            reader, $"REVOKE UPDATE ON traps.hooked FROM {Owner}; GRANT UPDATE (flag) ON traps.hooked TO {Owner}");
+
         await lab.SqlAsync("pg02", LostWrite.ToScript(rows));
 
-        await using var reader = await OpenAsync(lab.PortOf("pg02"), Shop);
         await using var content = new NpgsqlCommand("""
             SELECT concat_ws(' ', (SELECT count(*) FROM traps.indexed), (SELECT count(*) FROM traps.checked),
               (SELECT count(*) FROM traps.parted), (SELECT count(*) FROM traps.hooked WHERE mood = 'wild' OR id = 2),
-              (SELECT relforcerowsecurity FROM pg_catalog.pg_class WHERE relname = 'hooked'))
+              (SELECT relforcerowsecurity FROM pg_catalog.pg_class WHERE relname = 'hooked'),
+              has_table_privilege('traps.hooked', 'UPDATE'), has_column_privilege('traps.hooked', 'flag', 'UPDATE'))
             """, reader);
-        Assert.Equal("2 2 1 2 t", await content.ExecuteScalarAsync(Token));
+        Assert.Equal("2 2 1 2 t f t", await content.ExecuteScalarAsync(Token));
     }
 
     private async Task SetTrapsAsync(MajorLab lab)

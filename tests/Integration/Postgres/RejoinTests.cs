@@ -259,18 +259,20 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab.CatchesUpAsync("pg02", "pg01", Content);
     }
 
-    [Fact]
+    [Theory]
+    [InlineData("postgresql.conf", "shop/pg02")]
+    [InlineData("PG_VERSION", "shop/pg01")]
     [Trait("Run", "all")]
-    public async Task A_standby_without_its_configuration_file_is_reinitialized_under_its_own_name()
+    public async Task A_standby_without_a_needed_file_is_reinitialized_and_renames_only_a_copied_configuration(string file, string name)
     {
         await _lab.StartAsync("cluster_name = 'shop/pg01'", "pg01", "pg02");
         await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
-        File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "postgresql.conf"));
+        File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, file));
 
         var plan = RejoinRule.Decide(await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token), All);
         await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token);
 
-        Assert.Equal((RejoinMethod.Clone, "shop/pg02"), (plan.Method, await _lab.QueryAsync("pg02", "SHOW cluster_name")));
+        Assert.Equal((RejoinMethod.Clone, name), (plan.Method, await _lab.QueryAsync("pg02", "SHOW cluster_name")));
     }
 
     [Fact]

@@ -7,6 +7,10 @@ namespace PgCluster.Adapters.Postgres;
 internal sealed class RejoinInspection(
     ServerInstance server, UpstreamConfig upstreamConfig, BaseBackupObstacles obstacles, ServerStatusReader probe)
 {
+    // PostgreSQL neither starts without these, nor creates them again.
+    private static readonly string[] NeededFiles =
+        ["PG_VERSION", "base", "pg_logical", "pg_multixact", "pg_notify", "pg_replslot", "pg_tblspc", "pg_twophase", "pg_xact"];
+
     internal async Task<RejoinSituation> RunAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         // Inspect the node first, so that a streaming standby does not appear to be ahead of its upstream.
@@ -29,9 +33,9 @@ internal sealed class RejoinInspection(
             }
 
             // An interrupted rewind restores the configuration that it has saved.
-            if (node is { HasData: true, Running: false, HalfRewound: false } && IsConfigurationMissingFromData())
+            if (node is { HasData: true, Running: false, HalfRewound: false })
             {
-                node = node with { HasLostConfiguration = await link.HasConfigInDataAsync(cancellationToken) };
+                node = node with { LostFile = await FindLostFileAsync(link, cancellationToken) };
             }
 
             if (node.HasData && node.SystemIdentifier == from.SystemIdentifier && node.History.ForkFrom(from.History)?.Lsn < from.OldestWal)
@@ -84,7 +88,18 @@ internal sealed class RejoinInspection(
         return node with { History = wal.History, WalEnd = wal.End, NextWal = wal.End };
     }
 
-    private bool IsConfigurationMissingFromData() => server.FindConfigFile().Length == 0 && !File.Exists(server.MainConfigFile);
+    /// <summary>A link whose target is missing may lead to a disk that is only not mounted, so it counts as present.</summary>
+    private async Task<string?> FindLostFileAsync(UpstreamLink link, CancellationToken cancellationToken)
+    {
+        var present = Directory.GetFileSystemEntries(server.Options.DataDirectory).Select(Path.GetFileName);
+        if (NeededFiles.Except(present).FirstOrDefault() is { } lost)
+        {
+            return lost;
+        }
+
+        var lacksConfiguration = server.FindConfigFile().Length == 0 && !File.Exists(server.MainConfigFile);
+        return lacksConfiguration && await link.HasConfigInDataAsync(cancellationToken) ? "postgresql.conf" : null;
+    }
 
     private Task<bool> HasRestoreCommandAsync(CancellationToken cancellationToken) =>
         server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken);

@@ -155,6 +155,9 @@ internal sealed class DatabaseTrial(
     /// <summary>An error that concerns only the agent's role, or only this moment, says nothing about an application.</summary>
     private ServingFault FaultOf(TrialSession target, string part, Exception error) => error switch
     {
+        // A login trigger that writes fails on a standby, and works after its promotion.
+        PostgresException { SqlState: PostgresErrorCodes.ReadOnlySqlTransaction } refusal =>
+            new(target.Database, part, refusal.MessageText, IsCertain: false),
         PostgresException { SqlState: var code } refusal when code[..2] is not ("28" or "40" or "53" or "57")
             && code != PostgresErrorCodes.LockNotAvailable && (isSuperuser || code != PostgresErrorCodes.InsufficientPrivilege) =>
             new(target.Database, part, refusal.MessageText + (refusal.Detail is { } detail ? $" ({detail.TrimEnd('.')})" : "")),

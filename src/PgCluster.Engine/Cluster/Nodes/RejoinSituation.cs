@@ -57,8 +57,8 @@ internal sealed record RejoinNode
     /// <summary>See <see cref="PostgresStatus.IsFailedCopy"/>.</summary>
     public bool IsFailedCopy { get; init; }
 
-    /// <summary>True when it is down and has lost its postgresql.conf, and a base backup would include the upstream's.</summary>
-    public bool HasLostConfiguration { get; init; }
+    /// <summary>A file or directory without which it cannot start, and which a base backup would include; null for none.</summary>
+    public string? LostFile { get; init; }
 }
 
 /// <summary>The state of the server to stream from.</summary>

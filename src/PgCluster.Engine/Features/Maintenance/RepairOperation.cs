@@ -122,6 +122,7 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             var now = await ServerOfAsync(Details.Name, cancellationToken);
             if (Works(now, target))
             {
+                await VerifyDatabasesAsync(cancellationToken);
                 return await new SlotWait(Cluster).FinishAsync([Details.Name], now.Evidence, cancellationToken);
             }
 
@@ -136,6 +137,19 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken);
+        }
+    }
+
+    /// <summary>A server also streams when the files of a database are missing.</summary>
+    private async Task VerifyDatabasesAsync(CancellationToken cancellationToken)
+    {
+        var view = await Observer.TryServingAsync(await Observer.ObserveAsync(cancellationToken), cancellationToken);
+        var failed = ServingChecks.OfSuccessors(view, name => name == Details.Name)
+            .FirstOrDefault(check => check is { Name: ServingChecks.Databases, Status: CheckStatus.Failed });
+        if (failed is not null)
+        {
+            var message = $"{Details.Name} streams, but {failed.InOneLine()}";
+            throw new PgClusterException(Reason.NodeNotReady, message) { Target = Details.Name };
         }
     }
 

@@ -9,7 +9,8 @@ internal static class ServingChecks
     public const string Logins = "ServesLogins";
 
     public const string DatabaseRemedy = "install the missing locale, package or file, or correct the setting; "
-        + "Update-PgCluster installs the locales and packages, and PostgreSQL may need a restart after locale-gen";
+        + "Update-PgCluster installs the locales and packages, and PostgreSQL may need a restart after locale-gen; "
+        + "Repair-PgClusterNode -Method Clone replaces a standby's data files";
 
     private const string Expiry = "PasswordExpiry";
 

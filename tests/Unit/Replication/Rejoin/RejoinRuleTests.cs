@@ -121,7 +121,7 @@ public sealed class RejoinRuleTests
         { "restored, crashed", Node with { IsFailedCopy = true }, All, RejoinMethod.Clone, 0 },
         { "restored, crashed, no base backup", Node with { IsFailedCopy = true }, All with { AllowClone = false }, RejoinMethod.Follow, 0 },
         { "restored, crashed, no room", Node with { IsFailedCopy = true, CopyObstacle = "not mounted" }, All, RejoinMethod.Follow, 0 },
-        { "no postgresql.conf", Node with { HasLostConfiguration = true }, All, RejoinMethod.Clone, 0 },
+        { "no postgresql.conf", Node with { LostFile = "postgresql.conf" }, All, RejoinMethod.Clone, 0 },
         { "half rewound, would fit", Node with { HalfRewound = true }, All, RejoinMethod.Rewind, null },
         { "half rewound, no rewind", Node with { HalfRewound = true }, All with { AllowRewind = false }, RejoinMethod.Clone, null },
         {

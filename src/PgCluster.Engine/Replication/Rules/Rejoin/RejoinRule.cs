@@ -106,9 +106,9 @@ internal static class RejoinRule
             return loss with { Method = RejoinMethod.Clone, Why = "a base backup was requested", KeepCopy = options.KeepCopy };
         }
 
-        if (node.HasLostConfiguration)
+        if (node.LostFile is { } lost)
         {
-            return Clone(loss with { Method = RejoinMethod.Clone, Why = $"its postgresql.conf is missing; {loss.Why}" }, options);
+            return Clone(loss with { Method = RejoinMethod.Clone, Why = $"its {lost} is missing; {loss.Why}" }, options);
         }
 
         // A crash can have other causes, so a plain start is tried where a base backup is not possible.
