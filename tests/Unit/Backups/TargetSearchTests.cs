@@ -31,6 +31,13 @@ public sealed class TargetSearchTests
         Assert.InRange(_reads, 1, 20);
     }
 
+    [Fact]
+    public async Task The_end_has_a_time_if_its_last_record_is_a_commit()
+    {
+        Assert.Equal(Epoch.AddHours(2), (await SearchOf("c.c").EndAsync()).CommitTime);
+        Assert.Null((await SearchOf("cc.").EndAsync()).CommitTime);
+    }
+
     private TargetSearch SearchOf(string wal) =>
         new(new("7", new(1, []), SegmentBytes, Lsn.Zero, new((ulong)wal.Length * SegmentBytes)), n =>
     {

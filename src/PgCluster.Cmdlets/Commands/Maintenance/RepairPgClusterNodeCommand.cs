@@ -20,7 +20,7 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
 
     /// <summary>
     /// The repair method. <c>Auto</c> selects the least destructive one. <c>Follow</c> fails if the node has diverged WAL. <c>Rewind</c>
-    /// fails if <c>pg_rewind</c> cannot repair the node. <c>Clone</c> always takes a new base backup, even if the data directory belongs to
+    /// fails if <c>pg_rewind</c> cannot repair the node. <c>Clone</c> always replaces the data, even if the data directory belongs to
     /// another cluster.
     /// </summary>
     [Parameter]

@@ -113,7 +113,7 @@ internal sealed class PointInTimeRecovery(BackupWork owner, RecoveryOrder order,
         var copy = await Restore.RecoverAsync(new(order.Purpose, choice.Backup, target, timeline), report, cancellationToken);
 
         // Never the requested time, because only the WAL that was replayed proves what the data has.
-        var reachedAt = route.Point?.Time ?? new[] { copy.Server.LastCommitAt, choice.Backup.FinishedAt }.Max();
+        var reachedAt = route.Point?.Time ?? new[] { copy.Server.LastCommitAt, target.CommitTime, choice.Backup.FinishedAt }.Max();
         copy.Server = copy.Server with { ReachedAt = reachedAt };
         return copy;
     }

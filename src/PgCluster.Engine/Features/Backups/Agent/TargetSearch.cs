@@ -11,9 +11,10 @@ internal sealed class TargetSearch(WalSpan span, Func<ulong, Task<IReadOnlyList<
     {
         foreach (var segment in span.Segments.Reverse())
         {
-            if (await read(segment) is [.., var last])
+            if (await read(segment) is [.., var last] marks)
             {
-                return new(Timeline, last.Lsn) { Inclusive = true };
+                var commit = marks.FirstOrDefault(mark => mark.Kind == LandmarkKind.Commit && mark.Lsn == last.Lsn);
+                return new(Timeline, last.Lsn) { Inclusive = true, CommitTime = commit?.Time };
             }
         }
 

@@ -9,6 +9,9 @@ internal sealed record RecoveryTarget(int Timeline, Lsn Lsn)
 
     /// <summary>recovery_target_inclusive.</summary>
     public bool Inclusive { get; init; }
+
+    /// <summary>The time of the included record, if that is a commit. PostgreSQL replays it, but stops before it notes that time.</summary>
+    public DateTimeOffset? CommitTime { get; init; }
 }
 
 /// <summary>A recovery whose backup and target are decided.</summary>
