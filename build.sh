@@ -220,7 +220,7 @@ need_viewers() {
 # shellcheck disable=SC2046 # one word a package
 need_hosts_and_drivers() {
     install_optional 'the tests on real hosts and with real drivers' \
-        $(uninstalled debootstrap dpkg-dev openssh-client default-jdk-headless libpostgresql-jdbc-java libhikaricp-java python3-psycopg zsh fish)
+        $(uninstalled debootstrap nftables dpkg-dev openssh-client default-jdk-headless libpostgresql-jdbc-java libhikaricp-java python3-psycopg zsh fish)
     install_stopped 'the tests with HAProxy' $(uninstalled haproxy)
 }
 

@@ -31,6 +31,11 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
             throw new PgClusterException(Reason.PoolerUnreachable, $"its pooler would not listen at {_endPoint}; it needs listen_addr = *");
         }
 
+        if (KernelAddress.FindInterface(_endPoint.Address) is { OperationalStatus: OperationalStatus.Down } device)
+        {
+            throw new PgClusterException(Reason.PoolerUnreachable, $"its network interface {device.Name} has no link");
+        }
+
         if (config.VirtualAddress.Callback is [['/', ..] program, ..] && !IsInstalled(program))
         {
             throw new PgClusterException(Reason.MissingProgram, $"its callback {program} does not exist");

@@ -24,7 +24,10 @@ internal static class ConnectionReset
                 socket.Bind(new IPEndPoint(server.Address, 0));
                 foreach (var client in host.Shuffle())
                 {
-                    socket.SendTo(Segment(server, client), new IPEndPoint(host.Key, 0));
+                    foreach (var (sequence, acknowledgement) in Guesses())
+                    {
+                        socket.SendTo(Segment(server, client, sequence, acknowledgement), new IPEndPoint(host.Key, 0));
+                    }
                 }
             }
             catch (SocketException)
@@ -34,11 +37,27 @@ internal static class ConnectionReset
         }
     }
 
-    private static byte[] Segment(IPEndPoint from, IPEndPoint to)
+    /// <summary>
+    /// Connection tracking, as in NAT or a stateful firewall, drops a segment unless both of its numbers precede those of the connection.
+    /// Of two numbers that are half the range apart, one does.
+    /// </summary>
+    private static (uint Sequence, uint Acknowledgement)[] Guesses()
+    {
+        const uint Half = 1u << 31;
+        var sequence = (uint)RandomNumberGenerator.GetInt32(int.MaxValue);
+        var acknowledgement = (uint)RandomNumberGenerator.GetInt32(int.MaxValue);
+        return
+        [
+            (sequence, acknowledgement), (sequence + Half, acknowledgement),
+            (sequence, acknowledgement + Half), (sequence + Half, acknowledgement + Half),
+        ];
+    }
+
+    private static byte[] Segment(IPEndPoint from, IPEndPoint to, uint sequence, uint acknowledgement)
     {
         byte[] segment =
         [
-            .. Word(from.Port), .. Word(to.Port), .. RandomNumberGenerator.GetBytes(8), (HeaderLength / 4) << 4, Acknowledgement,
+            .. Word(from.Port), .. Word(to.Port), .. Long(sequence), .. Long(acknowledgement), (HeaderLength / 4) << 4, Acknowledgement,
             .. Word(ushort.MaxValue), 0, 0, 0, 0,
         ];
 
@@ -47,6 +66,8 @@ internal static class ConnectionReset
         Word(~(summed.Chunk(2).Sum(word => (word[0] << 8) | word[1]) % ushort.MaxValue)).CopyTo(segment, 16);
         return segment;
     }
+
+    private static byte[] Long(uint value) => [.. Word((int)(value >> 16)), .. Word((int)(value & ushort.MaxValue))];
 
     private static byte[] Word(int value) => [(byte)(value >> 8), (byte)value];
 }

@@ -22,11 +22,15 @@ internal sealed class KernelAddress(IPAddress address, bool isRouted)
 
     private bool IsIPv4 => address.AddressFamily == AddressFamily.InterNetwork;
 
+    /// <summary>The interface in whose network the address lies; null for none. It needs no capability.</summary>
+    public static NetworkInterface? FindInterface(IPAddress address) =>
+        NetworkInterface.GetAllNetworkInterfaces().FirstOrDefault(one => one.GetIPProperties().UnicastAddresses
+            .Any(own => !own.Address.Equals(address) && new IPNetwork(own.Address, own.PrefixLength).Contains(address)));
+
     /// <exception cref="PgClusterException">No network of this host has the address.</exception>
     public (int Index, byte[] Mac) FindDevice()
     {
-        var device = NetworkInterface.GetAllNetworkInterfaces().FirstOrDefault(one => one.GetIPProperties().UnicastAddresses
-            .Any(own => !own.Address.Equals(address) && new IPNetwork(own.Address, own.PrefixLength).Contains(address)));
+        var device = FindInterface(address);
         _device = (device?.GetIPProperties(), isRouted) switch
         {
             ({ } ip, _) =>

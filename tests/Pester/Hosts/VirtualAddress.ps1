@@ -60,7 +60,11 @@ $seen.Changes = Get-AddressChange {
 $seen.Losses = [ordered]@{}
 Move-Primary (Get-Holder)
 Measure-Loss 'a power cut' { bed cut $holder } { bed boot $holder }
-Measure-Loss 'an isolation' { ip link set $holder nomaster } { Wait-Until { (Get-Holder) -notcontains $holder } 'the release'; ip link set $holder master br0 }
+
+# The clients' own firewall tracks their connections, as NAT does.
+nft 'add table inet clients; add chain inet clients input { type filter hook input priority 0; }; add rule inet clients input ct state invalid drop'
+Measure-Loss 'an isolation behind a stateful firewall' { ip link set $holder nomaster } { Wait-Until { (Get-Holder) -notcontains $holder } 'the release'; ip link set $holder master br0 }
+nft delete table inet clients
 
 # A long query would prevent the planned failover of a rebooting primary.
 Move-Primary ($hosts -ne (Get-Holder))[0]
@@ -82,5 +86,13 @@ Move-Primary ($hosts -ne (Get-Holder))[0]
 Measure-Loss 'a removal' { Remove-PgClusterNode $holder -Uninstall }
 $seen.LastMove = (Get-PgClusterHistory | Where-Object Kind -EQ move-address)[0].Why
 
+# The address's network moves to an interface whose other end is down.
+$seen.Unlinked = $holder = Get-Holder
+$own = "fd00::1$($holder[-1])/64"
+ssh $holder "ip link add unplugged type veth; ip address add $own dev unplugged nodad; ip link set unplugged up; ip address delete $own dev eth0"
+Wait-Move $holder
+$seen.WithoutLink = @(Get-Problem) -match '^VirtualAddress Failed'
+ssh $holder "ip address add $own dev eth0 nodad; ip link delete unplugged"
+
 ssh (Get-PgClusterNode | Where-Object Name -NE (Get-Holder)).Name 'systemctl stop pgcluster-address.socket "pgcluster-address@*"'
-Wait-Until { ($seen.WithoutHelper = @(Get-Problem) -match '^VirtualAddress Failed') } 'a check to fail'
+Wait-Until { ($seen.WithoutHelper = @(Get-Problem) -match '^VirtualAddress Failed.*pgcluster-address') } 'a check to fail'

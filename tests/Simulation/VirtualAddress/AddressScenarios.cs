@@ -25,6 +25,7 @@ internal static class AddressScenarios
         Stays("major-upgrade"),
         Of("address-stays-while-another-node-is-cut-off", CutOtherAsync),
         Of("address-does-not-circle-between-two-halves", SplitAsync, nodes: 2),
+        Of("address-stays-with-a-primary-that-its-standby-misses", CutStandbyAsync, nodes: 2),
         Of("blips-move-the-address-once-at-most", BlipAsync),
     ];
 
@@ -150,6 +151,17 @@ internal static class AddressScenarios
     /// <summary>The second move follows the primary, if that is on the other side.</summary>
     private static Task SplitAsync(Scene scene) =>
         AllowingMovesAsync(scene, 2, () => NetworkFaults.WhileCutAsync(scene, scene.Victim, scene.Others, scene.HoldAsync));
+
+    /// <summary>After a long silence, the failover time is leader.ttl, and the primary outlasts the cut through etcd.</summary>
+    private static async Task CutStandbyAsync(Scene scene)
+    {
+        var standby = scene with { Victim = scene.Others.Single() };
+        await standby.WhileAsync("isolated", async () => await scene.World.Outside.After(Seconds(12)));
+        await scene.World.Outside.After(Seconds(60));
+        Expect(scene, scene.Victim == scene.Cluster.Primary && scene.Cluster.Address.Has(scene.Victim), "the primary is not the holder");
+        await AllowingMovesAsync(scene, 0, () => NetworkFaults.WhileCutAsync(
+            scene, scene.Victim, scene.Others, async () => await scene.World.Outside.After(Seconds(40))));
+    }
 
     /// <summary>The holder is a standby, whose silences the leader does not measure.</summary>
     private static Task BlipAsync(Scene scene) => AllowingMovesAsync(scene, 1, async () =>

@@ -33,17 +33,20 @@ internal static class AddressCheckup
                     "restore the network between their agents"),
             },
             .. await Task.WhenAll(
-                nodes.Select(async node => Inspect(node) ?? (holders is [_] ? await TryAsync(cluster, node, token) : null))),
+                nodes.Select(async node => Inspect(node, ip) ?? (holders is [_] ? await TryAsync(cluster, node, token) : null))),
         ];
         return problems.Any(problem => problem is not null)
             ? problems.OfType<PreflightCheck>()
             : [new(Name, CheckStatus.Passed, $"{holders[0]} has the virtual address {ip}, and its pooler responds there")];
     }
 
-    private static PreflightCheck? Inspect(NodeObservation node) => node.Report!.VirtualAddress switch
+    private static PreflightCheck? Inspect(NodeObservation node, string ip) => node.Report!.VirtualAddress switch
     {
         null => Problem(CheckStatus.Failed, $"the agent of {node.Name} has no virtual address in its configuration",
             "run Update-PgCluster", node.Name),
+        { Address: { } other } when other != ip => Problem(CheckStatus.Failed,
+            $"the agent of {node.Name} has the virtual address {other} in its configuration, instead of {ip}", "run Update-PgCluster",
+            node.Name),
         { Fault: { } fault } => Problem(CheckStatus.Failed, $"{node.Name} cannot serve the virtual address: {fault}",
             $"correct that on {node.Name}, or run Update-PgCluster", node.Name),
         _ => null,

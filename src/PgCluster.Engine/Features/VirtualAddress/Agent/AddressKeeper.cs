@@ -34,6 +34,7 @@ internal sealed class AddressKeeper : IAddressAgent
 
     public AddressStatus Status => new(Self)
     {
+        Address = _node.OwnSite.VirtualAddress.Ip,
         Holds = Local.IsHeld,
         IsPrimary = _node.Status is { Role: NodeRole.Primary, State: NodeState.Running },
         IsDrained = _node.SuspendedNodes.GetValueOrDefault(Self)?.HandsOver == true,
@@ -129,7 +130,7 @@ internal sealed class AddressKeeper : IAddressAgent
             return;
         }
 
-        if (AddressRule.Choose(known) is not { } best
+        if (AddressRule.Choose(known, Status.Address) is not { } best
             || AddressRule.FindHandover(Status, best, _node.Config.Leader.Ttl + _timing.Timeout) is not var (why, after))
         {
             tenure.DoubtedAt = null;
@@ -145,7 +146,8 @@ internal sealed class AddressKeeper : IAddressAgent
         var (record, silence) = (tenure.Record, Age(tenure.HeardAt));
         await (record is null ? Task.CompletedTask : Local.ReleaseAsync(record.Why, isReplaced: true, cancellationToken));
         var (isSuspect, peers) = (record is null || silence >= _timing.Suspicion, _peers.Within(_timing.Suspicion));
-        var needsStore = isSuspect && !AddressRule.IsMajority(peers.Length + 1, _node.OwnSite.Nodes.Count);
+        var hasMajority = AddressRule.IsMajority(peers.Length + 1, _node.OwnSite.Nodes.Count);
+        var needsStore = isSuspect && !hasMajority;
         _store.Update(record, needsStore, _timing.Suspicion / 2, cancellationToken);
         if (!isSuspect)
         {
@@ -160,10 +162,13 @@ internal sealed class AddressKeeper : IAddressAgent
         {
             tenure.DoubtedAt = null;
         }
-        else if (Age(tenure.DoubtedAt ??= Now) >= _timing.Suspicion && silence >= _timing.Timeout
-            && AddressRule.Choose(peers.Select(peer => peer.Sender).Append(Status).Where(node => node.Node != record?.Node)) is { } best)
+        else if (Age(tenure.DoubtedAt ??= Now) >= _timing.Suspicion && silence >= _timing.Timeout)
         {
-            Appoint(tenure, best.Node, record is null ? "no node had it" : $"{record.Node} did not respond", cancellationToken);
+            AddressStatus[] others = [.. peers.Select(peer => peer.Sender).Append(Status).Where(node => node.Node != record?.Node)];
+            if (AddressRule.Choose(others, tenure.Address) is { } best && AddressRule.MayAppoint(best, hasMajority, isInStore))
+            {
+                Appoint(tenure, best.Node, record is null ? "no node had it" : $"{record.Node} did not respond", cancellationToken);
+            }
         }
 
         return silence < _timing.Timeout * 2 ? AddressTiming.Heartbeat / 2 : AddressTiming.Heartbeat;
@@ -206,6 +211,7 @@ internal sealed class AddressKeeper : IAddressAgent
 
         if (sender.Holds && sender.Node == tenure.Record?.Node)
         {
+            tenure.Address = sender.Address;
             tenure.NoteActivity(Now);
         }
 

@@ -21,5 +21,8 @@ internal sealed class Tenure(AddressRecord? record, long began)
     /// <summary>The holder counts these instead of the time, so that a stall of its own process is no isolation.</summary>
     public int MissedHeartbeats { get; set; }
 
+    /// <summary>The address that another node has reported as the holder; null if it has not.</summary>
+    public string? Address { get; set; }
+
     public void NoteActivity(long now) => (HeardAt, WasActive) = (now, true);
 }

@@ -3,6 +3,9 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 /// <summary>Whether a node has the virtual address, and how well it could serve its clients.</summary>
 internal sealed record AddressStatus(string Node)
 {
+    /// <summary>The address in its configuration; null for an agent of version 0.4.0.</summary>
+    public string? Address { get; init; }
+
     public bool Holds { get; init; }
 
     public bool IsPrimary { get; init; }

@@ -8,9 +8,15 @@ internal static class AddressRule
 {
     public static bool IsMajority(int count, int nodes) => count * 2 > nodes;
 
-    /// <summary>The best holder; null if no node can serve clients. The primary saves its clients one hop.</summary>
-    public static AddressStatus? Choose(IEnumerable<AddressStatus> nodes) => nodes.Where(node => node.Fault is null)
-        .OrderBy(node => (Handicap(node), !node.IsPrimary)).ThenBy(node => node.Node, StringComparer.Ordinal).FirstOrDefault();
+    /// <summary>The best next holder; null if no node can serve clients. The primary saves its clients one hop.</summary>
+    /// <param name="others">The nodes other than the holder.</param>
+    /// <param name="holderAddress">The address that the holder has reported; null if it is unknown.</param>
+    public static AddressStatus? Choose(IReadOnlyCollection<AddressStatus> others, string? holderAddress)
+    {
+        var address = FindCommonAddress(others, holderAddress);
+        return others.Where(node => node.Fault is null && (node.Address ?? address) == address)
+            .OrderBy(node => (Handicap(node), !node.IsPrimary)).ThenBy(node => node.Node, StringComparer.Ordinal).FirstOrDefault();
+    }
 
     /// <summary>Why the holder should pass the address to another node, and how long that must last; null if it should not.</summary>
     /// <param name="patience">Longer than any delay with which a healthy pooler follows a new primary.</param>
@@ -32,6 +38,19 @@ internal static class AddressRule
         !peers.Any(peer => peer.HearsHolder)
         && (IsMajority(peers.Count + 1, nodes) || isHolderInStore == false
             || (isHolderInStore == true && hasHeardHolder && (peers.Count + 1) * 2 == nodes));
+
+    /// <summary>
+    /// Whether a node that may replace the holder may appoint this successor. Without a majority, a holder that still reports to etcd is
+    /// only out of reach. If the successor does not reach the primary either, the holder may well be the one that serves the clients.
+    /// </summary>
+    public static bool MayAppoint(AddressStatus successor, bool hasMajority, bool? isHolderInStore) =>
+        hasMajority || isHolderInStore != true || !successor.LacksPrimary;
+
+    /// <summary>A host that was down while the address was changed returns with the old one. The holder breaks a tie.</summary>
+    private static string? FindCommonAddress(IEnumerable<AddressStatus> others, string? holderAddress) =>
+        others.Select(node => node.Address).Append(holderAddress).OfType<string>().CountBy(address => address)
+            .OrderByDescending(votes => (votes.Value, votes.Key == holderAddress)).ThenBy(votes => votes.Key, StringComparer.Ordinal)
+            .Select(votes => votes.Key).FirstOrDefault();
 
     private static int Handicap(AddressStatus node) => node.Fault is not null ? 4 : (node.LacksPrimary ? 2 : 0) + (node.IsDrained ? 1 : 0);
 }
