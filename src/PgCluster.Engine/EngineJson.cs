@@ -23,6 +23,7 @@ namespace PgCluster.Engine;
     Converters = [typeof(LsnJsonConverter), typeof(UnknownValues)])]
 [JsonSerializable(typeof(NodeReport))]
 [JsonSerializable(typeof(NodeInspection))]
+[JsonSerializable(typeof(IdAges))]
 [JsonSerializable(typeof(ServingSurvey))]
 [JsonSerializable(typeof(ServerActivity[]))]
 [JsonSerializable(typeof(ClusterEvent))]

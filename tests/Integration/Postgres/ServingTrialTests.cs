@@ -1,4 +1,7 @@
+using Npgsql;
 using PgCluster.Engine.Access;
+using PgCluster.Engine.Cluster;
+using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;
@@ -34,6 +37,39 @@ public sealed class ServingTrialTests
         Assert.Contains($"postgresql-{PostgresInstance.Major}", survey.Needs.Packages);
         Assert.Equal(0, survey.Access.Roles["owner"].ValidSeconds);
         Assert.Empty(survey.Access.Databases["shop"].Grantees!);
+    }
+
+    [Fact]
+    public async Task A_server_that_has_run_out_of_transaction_IDs_fails_with_the_slot_that_holds_them()
+    {
+        await using var lab = new PostgresLab();
+        var options = await lab.CreatePrimaryAsync("pg01", "wal_level = logical");
+        var server = lab.Open(options);
+        await server.Process.StartAsync(Token);
+        await PostgresLab.QueryAsync(options, "SELECT pg_create_logical_replication_slot('forgotten', 'pgoutput')::text");
+        Assert.Equal(CheckStatus.Passed, (await CheckAsync()).Status);
+        await server.Process.StopAsync(ShutdownMode.Fast, Token);
+
+        // This ID is two million before the wraparound, and begins the segment 07FE of pg_xact.
+        var segment = Path.Combine(options.DataDirectory, "pg_xact", "07FE");
+        await File.WriteAllBytesAsync(segment, new byte[256 << 10], Token);
+        PostgresLab.Account?.Own(segment);
+        var reset = new ProgramCommand(
+            Path.Combine(PostgresBinaries.Find(null), "pg_resetwal"), ["-x", "0x7FE00000", options.DataDirectory]);
+        await ProgramRunner.RunCheckedAsync(
+            reset with { Account = PostgresLab.Account, WorkingDirectory = "/" }, Reason.PostgresUnavailable, TimeSpan.FromMinutes(1),
+            TimeProvider.System, Token);
+        await server.Process.StartAsync(Token);
+
+        var refusal = await Assert.ThrowsAsync<PostgresException>(() => PostgresLab.QueryAsync(options, "CREATE TABLE t ()"));
+        var check = await CheckAsync();
+
+        Assert.Equal((PostgresErrorCodes.ProgramLimitExceeded, CheckStatus.Failed), (refusal.SqlState, check.Status));
+        Assert.Contains("refuses new transaction IDs", check.Evidence, StringComparison.Ordinal);
+        Assert.Contains("replication slot forgotten", check.Remedy, StringComparison.Ordinal);
+
+        async Task<PreflightCheck> CheckAsync() =>
+            Assert.Single(WraparoundCheck.Judge((await server.Inspection.TryServingAsync(TrialScope.None, [], Token)).Ages!));
     }
 
     [Fact]

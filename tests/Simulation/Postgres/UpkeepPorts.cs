@@ -11,7 +11,10 @@ namespace PgCluster.Tests.Simulation.Postgres;
 internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplicationSlots, IServerInspection, IWalArchive
 {
     public static readonly ServingSurvey NoApplications = new(
-        [], false, new(new Dictionary<string, RoleFacts>(), new Dictionary<string, DatabaseAccess>(), false, 1), [], DatabaseNeeds.None);
+        [], false, new(new Dictionary<string, RoleFacts>(), new Dictionary<string, DatabaseAccess>(), false, 1), [], DatabaseNeeds.None)
+    {
+        Ages = new(new("postgres", 0, 200_000_000), new("postgres", 0, 400_000_000), null),
+    };
 
     public async Task CheckpointAsync(CancellationToken cancellationToken)
     {

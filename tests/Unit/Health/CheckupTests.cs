@@ -68,7 +68,7 @@ public sealed class CheckupTests
                 "LeaderGuarded", "StandbyStreams", "SlotRetention",
                 "CommitDurability", "DataLossBound", "Consensus", "Clock", "NotSuspended",
                 "AutomaticFailover", "Successor", "RecoveryTarget", "CanBeRewound", "CanBeCopied", "RetrieveRetry",
-                "ServesDatabases", "ServesLogins", "PasswordExpiry",
+                "ServesDatabases", "ServesLogins", "PasswordExpiry", "Wraparound",
                 "ConfigurationFiles", "ReplicationConnection", "DiskSpace", "ServerCanStart",
                 "PoolerFollows", "QueryWaitTimeout", "QueryTimeout", "TransactionTimeout", "PoolMode", "ServerLoginRetry", "TcpUserTimeout",
                 "PoolSize",

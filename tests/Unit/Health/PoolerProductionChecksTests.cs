@@ -20,6 +20,18 @@ public sealed class PoolerProductionChecksTests
         Assert.Equal(warning, string.Concat(checks.Where(c => c.Status == CheckStatus.Warning).Select(c => c.Name)));
     }
 
+    [Theory]
+    [InlineData(799, CheckStatus.Passed)]
+    [InlineData(800, CheckStatus.Warning)]
+    [InlineData(994, CheckStatus.Warning)]
+    [InlineData(995, CheckStatus.Failed)]
+    public void A_pooler_near_its_limit_warns_and_a_full_one_fails(int clients, CheckStatus expected)
+    {
+        var checks = PoolerProductionChecks.Run([Pooler("1.24.0", "transaction", 1000, 5, 200) with { Clients = clients }]);
+
+        Assert.Equal(expected, Assert.Single(checks, check => check.Name == "ClientLimit").Status);
+    }
+
     [Fact]
     public void The_limitation_of_an_old_PgBouncer_is_stated() => Assert.Contains(
         PoolerProductionChecks.Run([Pooler("1.18.0", "transaction", 5000, 5, 0)]),

@@ -100,7 +100,10 @@ internal static class SampleView
     }
 
     public static ServingSurvey Serving => new(
-        [], false, new(new Dictionary<string, RoleFacts>(), new Dictionary<string, DatabaseAccess>(), false, 1), [], DatabaseNeeds.None);
+        [], false, new(new Dictionary<string, RoleFacts>(), new Dictionary<string, DatabaseAccess>(), false, 1), [], DatabaseNeeds.None)
+    {
+        Ages = new(new("postgres", 0, 200_000_000), new("postgres", 0, 400_000_000), null),
+    };
 
     private static ReplicationPeer Peer(string name, Lsn lsn) => new(name, "streaming", SyncState.Quorum, lsn, lsn, lsn);
 }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
+using PgCluster.Engine;
 using PgCluster.Engine.Access;
 
 namespace PgCluster.Adapters.Postgres;
@@ -36,6 +37,27 @@ internal sealed class ServingTrial(ServerInstance server, PostgresConnection con
             SELECT setting FROM pg_settings WHERE name IN ('shared_preload_libraries', 'session_preload_libraries', 'archive_library')
             UNION SELECT plugin::text FROM pg_replication_slots WHERE plugin IS NOT NULL
             UNION SELECT split_part(item, '=', 2) FROM pg_db_role_setting, unnest(setconfig) AS item WHERE item ~ '^\w+_libraries='))
+        """;
+
+    // VACUUM ignores a database whose DROP DATABASE was interrupted.
+    private const string AgesSql = """
+        WITH valid AS (SELECT * FROM pg_database WHERE datconnlimit <> -2)
+        SELECT json_build_object(
+          'transactions', (
+            SELECT json_build_object(
+              'database', datname, 'age', age(datfrozenxid), 'freeze_age', current_setting('autovacuum_freeze_max_age')::int)
+            FROM valid ORDER BY age(datfrozenxid) DESC, datname LIMIT 1),
+          'multixacts', (
+            SELECT json_build_object(
+              'database', datname, 'age', mxid_age(datminmxid), 'freeze_age', current_setting('autovacuum_multixact_freeze_max_age')::int)
+            FROM valid ORDER BY mxid_age(datminmxid) DESC, datname LIMIT 1),
+          'horizon', (
+            SELECT json_build_object('name', name, 'age', age(id)) FROM (
+              SELECT 'replication slot ' || slot_name, unnest(ARRAY[xmin, catalog_xmin]) FROM pg_replication_slots
+              UNION ALL SELECT 'prepared transaction ' || transaction::text, transaction FROM pg_prepared_xacts
+              UNION ALL SELECT 'process ' || pid, unnest(ARRAY[backend_xid, backend_xmin]) FROM pg_stat_activity
+                WHERE pid <> pg_backend_pid() AND backend_type IS DISTINCT FROM 'autovacuum worker') AS holders (name, id)
+            WHERE id IS NOT NULL ORDER BY age(id) DESC LIMIT 1))
         """;
 
     private readonly AccessReader _access = new(server, control);
@@ -89,7 +111,10 @@ internal sealed class ServingTrial(ServerInstance server, PostgresConnection con
         }
 
         var uses = _outcomes.Values.SelectMany(outcome => outcome.Result.Uses).Distinct().ToLookup(use => use.Kind, use => use.Name);
-        return new([.. sessions.SelectMany(FaultsOf)], uses.Contains(DatabaseTrial.ReadOnly), access, logins, NeedsOf(uses, facts));
+        return new([.. sessions.SelectMany(FaultsOf)], uses.Contains(DatabaseTrial.ReadOnly), access, logins, NeedsOf(uses, facts))
+        {
+            Ages = (await _access.QueryAsync(AgesSql, cancellationToken)).Deserialize(EngineJson.Default.IdAges),
+        };
 
         IEnumerable<ServingFault> FaultsOf(TrialSession session) => _outcomes.GetValueOrDefault(session) switch
         {

@@ -35,6 +35,7 @@ internal sealed record LoginVerdicts(IReadOnlyList<ServingFault> Faults, IReadOn
         };
         return new(server.Faults, server.IsReadOnly, access, [], DatabaseNeeds.None)
         {
+            Ages = server.Ages,
             Verdicts = new([.. faults], [.. poolers], server.Access.Doubt),
         };
     }

@@ -26,6 +26,9 @@ internal sealed record ServingSurvey(
     /// <summary>The time that a caller allows for a trial.</summary>
     public static readonly TimeSpan Timeout = TrialTimeout + (2 * NodeInspection.StepTimeout);
 
+    /// <summary>Null for an agent of version 0.4.0.</summary>
+    public IdAges? Ages { get; init; }
+
     /// <summary>Only for a reader, whose <see cref="Access"/> has nothing but the passwords that expire.</summary>
     public LoginVerdicts? Verdicts { get; init; }
 }

@@ -9,12 +9,38 @@ namespace PgCluster.Engine.Operations;
 internal static class PoolerProductionChecks
 {
     private const int DefaultMaxClients = 100;
+    private const double NearlyFull = 0.8;
+
+    // The connections of PgCluster's daemons count against the limit too, but not as clients.
+    private const int ConsoleConnections = 5;
 
     /// <param name="poolers">The poolers whose settings are known.</param>
     public static IEnumerable<PreflightCheck> Run(IReadOnlyList<PoolerInfo> poolers) =>
         [.. ClientLimit(poolers), .. Keepalive(poolers), .. PreparedStatements(poolers)];
 
-    private static PreflightCheck[] ClientLimit(IReadOnlyList<PoolerInfo> poolers) => Check(
+    private static PreflightCheck[] ClientLimit(IReadOnlyList<PoolerInfo> poolers)
+    {
+        PreflightCheck[] crowded = [.. poolers.Select(FindCrowding).OfType<PreflightCheck>()];
+        return crowded.Length > 0 ? crowded : ClientLimitSetting(poolers);
+    }
+
+    private static PreflightCheck? FindCrowding(PoolerInfo pooler)
+    {
+        if (pooler.Settings!.MaxClientConnections is not { } limit || pooler.Clients < limit * NearlyFull)
+        {
+            return null;
+        }
+
+        var isFull = pooler.Clients >= limit - ConsoleConnections;
+        var state = isFull ? "refuses new clients" : "is nearly full";
+        return new(
+            "ClientLimit", isFull ? CheckStatus.Failed : CheckStatus.Warning,
+            FormattableString.Invariant($"pooler {pooler.Name} {state}: it has {pooler.Clients}, and max_client_conn is {limit}"),
+            "close the connections of an application that leaks them, or raise max_client_conn in the template",
+            Reason.PoolerUnreachable) { Node = pooler.Node };
+    }
+
+    private static PreflightCheck[] ClientLimitSetting(IReadOnlyList<PoolerInfo> poolers) => Check(
         "ClientLimit",
         poolers,
         pooler => pooler.Settings!.MaxClientConnections is { } limit ? limit <= DefaultMaxClients : null,

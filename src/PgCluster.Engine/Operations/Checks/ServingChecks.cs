@@ -17,11 +17,14 @@ internal static class ServingChecks
     private const string LoginRemedy = "correct the role, the database, pg_hba.conf or the setting; if the refusal is intended, "
         + "terminate the sessions, and drop the role or reject it with Add-PgClusterAccess";
 
-    public static IReadOnlyList<string> Names { get; } = [Databases, Logins, Expiry];
+    public static IReadOnlyList<string> Names { get; } = [Databases, Logins, Expiry, WraparoundCheck.Name];
 
     /// <summary>The checks of Test-PgCluster. Other checks report a server that is down.</summary>
     public static IEnumerable<PreflightCheck> Run(ClusterView view) =>
-        [.. Judge(view, [.. view.Nodes.Where(node => node.AcceptsConnections)], excused: []), .. Expiring(view)];
+    [
+        .. Judge(view, [.. view.Nodes.Where(node => node.AcceptsConnections)], excused: []), .. Expiring(view),
+        .. WraparoundCheck.Run(view),
+    ];
 
     /// <summary>The checks of nodes that may take the primary's place. A fault that the primary has too is only a warning.</summary>
     public static IEnumerable<PreflightCheck> OfSuccessors(ClusterView view, Func<string, bool> isSuccessor) => Judge(
