@@ -14,7 +14,7 @@ internal sealed class RejoinInspection(
     internal async Task<RejoinSituation> RunAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         // Inspect the node first, so that a streaming standby does not appear to be ahead of its upstream.
-        var node = await InspectNodeAsync(cancellationToken);
+        var node = await InspectNodeAsync(upstream, cancellationToken);
         var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
         return await upstreamConfig.ReachAsync(upstream, async () =>
         {
@@ -48,7 +48,7 @@ internal sealed class RejoinInspection(
         });
     }
 
-    private async Task<RejoinNode> InspectNodeAsync(CancellationToken cancellationToken)
+    private async Task<RejoinNode> InspectNodeAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         var status = await probe.ReadAsync(cancellationToken);
         if (status.HasLostData)
@@ -80,12 +80,27 @@ internal sealed class RejoinInspection(
             {
                 History = LocalWal.ReadHistory(server.InData("pg_wal"), status.Timeline),
                 WalEnd = status.Lsn,
-                NextWal = status.State == NodeState.NotStreaming ? status.ReplayLsn : null,
+                NextWal = FindRequestedWal(status, upstream),
             };
         }
 
         var wal = LocalWal.Read(server.Options.DataDirectory, control);
         return node with { History = wal.History, WalEnd = wal.End, NextWal = wal.End };
+    }
+
+    /// <summary>
+    /// A WAL receiver also shows the state streaming in the moment before its request for removed WAL fails. One that streams from another
+    /// server needs nothing of this upstream yet.
+    /// </summary>
+    private static Lsn? FindRequestedWal(PostgresStatus standby, UpstreamAddress upstream)
+    {
+        if (standby.State == NodeState.NotStreaming)
+        {
+            return standby.ReplayLsn;
+        }
+
+        var address = string.Create(CultureInfo.InvariantCulture, $"{upstream.Host}:{upstream.Port}");
+        return standby.UpstreamAddress == address ? standby.Lsn : null;
     }
 
     /// <summary>A link whose target is missing may lead to a disk that is only not mounted, so it counts as present.</summary>
