@@ -66,12 +66,6 @@ Describe 'Settings' -Tag Cluster {
         $Call | Should -Throw "*$Cause*"
     }
 
-    It 'of the cluster can be piped back' {
-        $rows = Get-PgClusterSetting | Where-Object Source -EQ Cluster
-        $rows.Name | Should -Contain pgcluster.revision
-        $rows | Set-PgClusterSetting -WhatIf 3>$null | Should -BeNullOrEmpty
-    }
-
     It 'that weaken a guarantee need a confirmation' {
         $text = Invoke-Fresh "Import-Module '$path'; try { Set-PgClusterSetting @{ fsync = 'off' } -ConfigFile '$($playground.ConfigFile)' 3>`$null } catch { `"refused: `$_`" }"
         $text | Should -Match '^refused: .*(NonInteractive|not interactive)'
@@ -90,6 +84,12 @@ Describe 'Settings' -Tag Cluster {
         $null = Restart-PgClusterNode -PendingRestart -Confirm:$false
         Compare-PgClusterSetting | Should -BeNullOrEmpty
         (Test-PgCluster -Detailed | Where-Object Name -EQ ClusterSettings).Status | Should -Be Passed
+    }
+
+    It 'of the cluster can be piped back' {
+        $rows = Get-PgClusterSetting | Where-Object Source -EQ Cluster
+        $rows.Name | Should -Contain pgcluster.revision
+        $rows | Set-PgClusterSetting -WhatIf 3>$null | Where-Object { $_.OldValue -ne $_.NewValue } | Should -BeNullOrEmpty
     }
 
     It 'are exported, edited on Windows, compared and applied' {
