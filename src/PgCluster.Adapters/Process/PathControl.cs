@@ -23,7 +23,7 @@ internal static class PathControl
     /// <summary>
     /// The owner of a directory or, if that is root or the directory is missing, of the nearest one above it. Null if all are root's.
     /// </summary>
-    /// <param name="distrusted">The result if a link of this user is on the way, because it could lead to anybody's directory.</param>
+    /// <param name="distrusted">The result if a link of this user is on the way, because it could point to any directory.</param>
     public static OsAccount? FindUserOf(string path, OsAccount? distrusted)
     {
         var entries = Steps(path, followsLastLink: true).Select(step => step.Entry)

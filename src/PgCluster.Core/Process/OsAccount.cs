@@ -19,7 +19,7 @@ internal sealed record OsAccount(string Name, uint UserId, uint GroupId)
 
     /// <summary>
     /// Who has to own what is written below <paramref name="path"/> and run what is started there: its owner when this process is root,
-    /// null when it is not and so can only be itself. A confined daemon acts as its user, whoever owns the path.
+    /// null when it is not and so can only be itself. A confined daemon acts as its user, regardless of the path's owner.
     /// </summary>
     public static OsAccount? ToActAs(string path)
     {

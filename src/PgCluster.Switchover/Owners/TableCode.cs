@@ -12,7 +12,7 @@ internal static class TableCode
         UNION ALL SELECT concat(typdefaultbin) FROM pg_type WHERE is_type AND oid = r.id
         """;
 
-    // A superuser's function f counts as the code of whoever calls it if the arguments can make it run a query or change something.
+    // A superuser's function f counts as its caller's code if the arguments can make it run a query or change something.
     private const string IsOpenEnded = """
         pronargs > 0 AND proname NOT IN ('nextval', 'random', 'gen_random_bytes', 'gen_salt', 'uuidv7')
         AND (provolatile = 'v' OR proname ~ '_to_xml' OR (provolatile = 's' AND f.oid >= 16384 AND probin IS NULL))

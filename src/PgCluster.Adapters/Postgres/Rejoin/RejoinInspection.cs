@@ -103,7 +103,7 @@ internal sealed class RejoinInspection(
         return standby.UpstreamAddress == address ? standby.Lsn : null;
     }
 
-    /// <summary>A link whose target is missing may lead to a disk that is only not mounted, so it counts as present.</summary>
+    /// <summary>A link whose target is missing may point to an unmounted disk, so it counts as present.</summary>
     private async Task<string?> FindLostFileAsync(UpstreamLink link, CancellationToken cancellationToken)
     {
         var present = Directory.GetFileSystemEntries(server.Options.DataDirectory).Select(Path.GetFileName);
