@@ -70,6 +70,15 @@ internal sealed class CertificateFolder(ClusterConfig config, string path, TimeP
             }
         }
 
+        // Any node may become the primary, with or without a pooler.
+        foreach (var node in _config.Nodes)
+        {
+            if (_config.AtSite(node.Site).VirtualAddress is { IsOnPrimary: true } address)
+            {
+                hosts.Find(h => h.Name == node.Name).Hosts.Add(address.Ip);
+            }
+        }
+
         hosts.AddRange(_config.Witnesses.Select(witness => (witness.Name, new List<string> { witness.Host })));
         CertificateHolder[] all =
         [

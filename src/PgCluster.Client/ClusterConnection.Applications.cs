@@ -47,7 +47,12 @@ internal sealed partial class ClusterConnection
             Target = readOnly ? DirectTarget.PreferStandby : DirectTarget.Primary,
         };
         var advice = DirectAdvice.For(driver, config, login, site is null ? null : config.SiteNamed(site));
-        return (advice.ConnectionString, advice.Warnings);
+        if (readOnly)
+        {
+            return (advice.ConnectionString, advice.Warnings);
+        }
+
+        return (advice.ConnectionString, [.. advice.Warnings, .. await FindPrimaryWithoutAddressAsync(config, cancellationToken)]);
     }
 
     /// <inheritdoc cref="SqlScript.FindUnused"/>
@@ -67,7 +72,7 @@ internal sealed partial class ClusterConnection
     private async Task<IEnumerable<string>> FindUnheldAddressesAsync(ClusterConfig config, CancellationToken cancellationToken)
     {
         var sites = config.Poolers.Select(config.SiteOf).Distinct().Select(config.AtSite)
-            .Where(site => site.VirtualAddress.IsEnabled).ToList();
+            .Where(site => site.VirtualAddress is { IsEnabled: true, Follows: AddressTarget.Pooler }).ToList();
         if (sites.Count == 0)
         {
             return [];
@@ -81,5 +86,24 @@ internal sealed partial class ClusterConnection
             let ip = site.VirtualAddress.Ip
             where !nodes.Any(node => node.Report?.VirtualAddress is { Holds: true } held && (held.Address ?? ip) == ip)
             select $"No node has the virtual address {ip}. Run Update-PgCluster if it is new, and otherwise Test-PgCluster.";
+    }
+
+    /// <summary>The same warning for an address that follows the primary. Only the active site's address has a holder.</summary>
+    private async Task<IEnumerable<string>> FindPrimaryWithoutAddressAsync(ClusterConfig config, CancellationToken cancellationToken)
+    {
+        if (config.VirtualAddress.Follows != AddressTarget.Primary)
+        {
+            return [];
+        }
+
+        var nodes = await _snapshots.Last.Observer.ObserveNodesAsync(cancellationToken);
+        return
+            from primary in nodes
+            where primary.IsRunningPrimary
+            let address = config.AtSite(primary.Node.Site).VirtualAddress
+            let holds = primary.Report?.VirtualAddress is { Holds: true, FollowsPrimary: true } held && held.Address == address.Ip
+            where address.IsEnabled && !holds
+            select $"The virtual address {address.Ip} does not follow the primary {primary.Name}. "
+                + "Run Update-PgCluster if it is new, and otherwise Test-PgCluster.";
     }
 }

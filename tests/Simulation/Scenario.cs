@@ -62,6 +62,7 @@ internal sealed class Scenario
         new Durability(_cluster).Watch();
         SiteOracle.Watch(_cluster);
         _ = AddressOracle.WatchAsync(_cluster);
+        _ = AddressOracle.WatchStandbysAsync(_cluster);
         if (_regression is { Fault: var fault })
         {
             await (_regression.IsDrill

@@ -20,16 +20,22 @@ internal sealed class AddressHelper
     private const int RetirementRounds = 10;
 
     private readonly IPEndPoint _endPoint;
+    private readonly IPEndPoint[] _clientEndPoints;
     private readonly KernelAddress _address;
 
     public AddressHelper(ClusterConfig config)
     {
         _endPoint = EndPointOf(config);
+        _clientEndPoints = ClientEndPointsOf(config);
         _address = new(_endPoint.Address, isRouted: config.VirtualAddress.Callback.Count > 0);
     }
 
     public static IPEndPoint EndPointOf(ClusterConfig config) => IPEndPoint.Parse(VirtualAddressConfig.EndPointOf(config)?.ToString()
         ?? throw new PgClusterException(Reason.InvalidConfiguration, "virtual_address.ip is not set"));
+
+    /// <inheritdoc cref="VirtualAddressConfig.ClientPortsOf"/>
+    public static IPEndPoint[] ClientEndPointsOf(ClusterConfig config) =>
+        [.. VirtualAddressConfig.ClientPortsOf(config).Select(port => new IPEndPoint(EndPointOf(config).Address, port))];
 
     /// <summary>The helper's unit does not name a node, so the request chooses among the configured addresses.</summary>
     public static AddressHelper[] ForEachSite(ClusterConfig config) =>
@@ -85,13 +91,30 @@ internal sealed class AddressHelper
                 Retire();
                 return Done;
             case "close":
-                new TcpSockets(_endPoint).Close();
+                CloseClients();
                 return Done;
             case "reset":
-                ConnectionReset.Send(_endPoint, arguments.Select(IPEndPoint.Parse).Where(c => c.AddressFamily == _endPoint.AddressFamily));
+                Reset([.. arguments.Select(IPEndPoint.Parse).Where(client => client.AddressFamily == _endPoint.AddressFamily)]);
                 return Done;
             default:
                 return $"the address helper has no request '{verb}'";
+        }
+    }
+
+    private void CloseClients()
+    {
+        foreach (var endPoint in _clientEndPoints)
+        {
+            new TcpSockets(endPoint).Close();
+        }
+    }
+
+    /// <summary>The list does not say to which port a client is connected. A client ignores the reset of another connection.</summary>
+    private void Reset(IPEndPoint[] clients)
+    {
+        foreach (var endPoint in _clientEndPoints)
+        {
+            ConnectionReset.Send(endPoint, clients);
         }
     }
 
@@ -101,12 +124,11 @@ internal sealed class AddressHelper
     /// </summary>
     private void Retire()
     {
-        var sockets = new TcpSockets(_endPoint);
         for (var round = 1; ; round++)
         {
-            sockets.Close();
+            CloseClients();
             _address.Release();
-            if (round == RetirementRounds || !sockets.Clients.Any())
+            if (round == RetirementRounds || !_clientEndPoints.Any(endPoint => new TcpSockets(endPoint).Clients.Any()))
             {
                 return;
             }

@@ -3,32 +3,39 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using PgCluster.Adapters.Certificates;
+using PgCluster.Adapters.Clients;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Features.Clients;
 using PgCluster.Engine.Features.VirtualAddress;
 
 namespace PgCluster.Adapters.VirtualAddress;
 
 /// <summary>The virtual address on a Linux host.</summary>
 /// <param name="pooler">The pooler of this node; null for none.</param>
-internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IClusterPeers peers, TimeProvider time)
+internal sealed class AddressHost(ClusterConfig config, NodeConfig node, PoolerConfig? pooler, IClusterPeers peers, TimeProvider time)
     : IAddressHost, IDisposable
 {
     private static readonly TimeSpan HelperCheckInterval = TimeSpan.FromSeconds(5);
 
     private readonly IPEndPoint _endPoint = AddressHelper.EndPointOf(config);
+    private readonly IPEndPoint[] _clientEndPoints = AddressHelper.ClientEndPointsOf(config);
     private readonly HelperConnection _helper = new(config, time);
     private long? _checkedAt;
 
     private string Ip => config.VirtualAddress.Ip;
+
+    /// <summary>The program that clients reach at the address.</summary>
+    private string Program => config.VirtualAddress.IsOnPrimary ? "server" : "pooler";
 
     public bool IsAssigned() =>
         IPGlobalProperties.GetIPGlobalProperties().GetUnicastAddresses().Any(own => own.Address.Equals(_endPoint.Address));
 
     public async Task CheckAsync(CancellationToken cancellationToken)
     {
-        if (!Read(sockets => sockets.HasListener))
+        if (!Read(_endPoint, sockets => sockets.HasListener))
         {
-            throw new PgClusterException(Reason.PoolerUnreachable, $"its pooler would not listen at {_endPoint}; it needs listen_addr = *");
+            var setting = config.VirtualAddress.IsOnPrimary ? "listen_addresses = '*'" : "listen_addr = *";
+            throw new PgClusterException(Reason.PoolerUnreachable, $"its {Program} would not listen at {_endPoint}; it needs {setting}");
         }
 
         if (KernelAddress.FindInterface(_endPoint.Address) is { OperationalStatus: OperationalStatus.Down } device)
@@ -56,7 +63,11 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
 
     public Task RetireAsync(CancellationToken cancellationToken) => _helper.RequestAsync("retire", cancellationToken);
 
-    public string[] ListClients() => Read(sockets => sockets.Clients.Select(c => c.ToString()).Order(StringComparer.Ordinal).ToArray());
+    public string[] ListClients() =>
+    [
+        .. _clientEndPoints.SelectMany(endPoint => Read(endPoint, sockets => sockets.Clients.ToList()))
+            .Select(client => client.ToString()).Order(StringComparer.Ordinal),
+    ];
 
     public Task CloseClientsAsync(CancellationToken cancellationToken)
     {
@@ -104,22 +115,50 @@ internal sealed class AddressHost(ClusterConfig config, PoolerConfig? pooler, IC
     {
         if (!await peers.PostgresAnswersAsync(Ip, _endPoint.Port, cancellationToken))
         {
-            return $"no pooler responds at the virtual address {_endPoint}";
+            return $"no {Program} responds at the virtual address {_endPoint}";
         }
 
-        return pooler is not null && await new ServedCertificates(config.Postgres.ConnectTimeout, time)
-            .WhyNotValidForAsync(new(pooler.Host, pooler.Port), Ip, cancellationToken) is { } why
-            ? $"the pooler's certificate {why} for the virtual address {Ip}"
-            : null;
+        return await FindCertificateFaultAsync(cancellationToken);
+    }
+
+    public async Task<string?> FindCertificateFaultAsync(CancellationToken cancellationToken)
+    {
+        HostPort local;
+        if (config.VirtualAddress.IsOnPrimary)
+        {
+            local = new(node.Host, node.Port);
+        }
+        else if (pooler is not null)
+        {
+            local = new(pooler.Host, pooler.Port);
+        }
+        else
+        {
+            return null;
+        }
+
+        var why = await new ServedCertificates(config.Postgres.ConnectTimeout, time).WhyNotValidForAsync(local, Ip, cancellationToken);
+        return why is null ? null : $"the {Program}'s certificate {why} for the virtual address {Ip}";
+    }
+
+    public async Task<ProbeResult> LogInAsync(CancellationToken cancellationToken)
+    {
+        await using var client = new ProbeClient(config.Postgres.PasswordFile, time);
+        if (!client.HasPassword)
+        {
+            return ProbeRule.WithoutPassword;
+        }
+
+        return await client.QueryAsync(ProbeRoute.ToPrimaryAddress(config)!, cancellationToken);
     }
 
     public void Dispose() => _helper.Dispose();
 
-    private T Read<T>(Func<TcpSockets, T> read)
+    private static T Read<T>(IPEndPoint endPoint, Func<TcpSockets, T> read)
     {
         try
         {
-            return read(new(_endPoint));
+            return read(new(endPoint));
         }
         catch (Win32Exception e)
         {

@@ -11,21 +11,21 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.VirtualAddress;
 
 /// <summary>
-/// Adds the virtual address to an agent. It creates the <see cref="AddressKeeper"/>, which decides whether this host has the address, and
+/// Adds the virtual address to an agent. It creates the <see cref="IAddressKeeper"/>, which decides whether this host has the address, and
 /// serves the gRPC requests that other agents and clients send to it.
 /// </summary>
 internal sealed class AddressAgentService : AddressAgent.AddressAgentBase, IAsyncDisposable
 {
     private readonly AddressHost _host;
     private readonly PgBouncerConsole? _console;
-    private readonly AddressKeeper _keeper;
+    private readonly IAddressKeeper _keeper;
     private readonly string _site;
 
     public AddressAgentService(AgentLoop agent, string node, IClusterPeers peers, ClientWatches clients, TimeProvider time)
     {
         var pooler = agent.Config.Poolers.FirstOrDefault(one => one.Node == node);
         _site = agent.Config.Node(node).Site;
-        _host = new(agent.Config.AtSite(_site), pooler, peers, time);
+        _host = new(agent.Config.AtSite(_site), agent.Config.Node(node), pooler, peers, time);
         _console = pooler is null ? null : ControlledPooler.OpenConsole(pooler, time, ControlledPooler.TemplateOf(agent.Config, pooler));
         _keeper = VirtualAddressFeature.Attach(agent, _host, _console, clients.Find(pooler?.Name));
     }
@@ -62,7 +62,7 @@ internal sealed class AddressAgentService : AddressAgent.AddressAgentBase, IAsyn
 
         if (next.AtSite(_site).VirtualAddress.Ip != _keeper.Status.Address)
         {
-            await _keeper.Local.RetireAsync(CancellationToken.None);
+            await _keeper.Local.RetireAsync("the configuration no longer has it", CancellationToken.None);
         }
     }
 

@@ -31,8 +31,12 @@ internal sealed class ClientInquiry(ClusterConfig config, GrpcClusterPeers peers
         var holders = view.Nodes.Where(node => node.Report?.VirtualAddress?.Holds == true).Select(node => node.Name).ToList();
         var localHosts = await FindLocalHostsAsync(cancellationToken);
         await using var client = new ProbeClient(config.Postgres.PasswordFile, time);
-        var routes = await new CallerProbe(config, client, localHosts.Contains)
-            .RunAsync([.. answers.SelectMany(answer => answer.Report?.Probes ?? [])], holders, commits, cancellationToken);
+        var probe = new CallerProbe(config, client, localHosts.Contains);
+        PreflightCheck[] routes =
+        [
+            .. await probe.RunAsync([.. answers.SelectMany(answer => answer.Report?.Probes ?? [])], holders, commits, cancellationToken),
+            .. await probe.TryPrimaryAddressAsync(view.Primary?.Name, commits, cancellationToken),
+        ];
 
         // The agents of pgsql-cluster-manager are left out, because another check reports them.
         var ours = answers.ExceptBy(view.Nodes.Where(node => node.IsPgcm).Select(node => node.Name), answer => answer.Daemon).ToList();

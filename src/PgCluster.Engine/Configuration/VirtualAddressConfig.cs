@@ -2,7 +2,17 @@ using System.Net;
 
 namespace PgCluster.Engine.Configuration;
 
-/// <summary>The address through which clients reach the pooler of one node at a time.</summary>
+/// <summary>The values of virtual_address.follows.</summary>
+internal enum AddressTarget
+{
+    /// <summary>Any node whose pooler works. A planned failover does not move the address.</summary>
+    Pooler,
+
+    /// <summary>The leader, while its server is the primary.</summary>
+    Primary,
+}
+
+/// <summary>The address through which clients reach one node at a time: its pooler, or its server if that is the primary.</summary>
 internal sealed record VirtualAddressConfig
 {
     public static readonly ConfigKind<string> UnicastAddress = new TextKind<string>(
@@ -14,11 +24,28 @@ internal sealed record VirtualAddressConfig
 
     public ConfigList<string> Callback { get; init; } = [];
 
+    public AddressTarget Follows { get; init; }
+
     public bool IsEnabled => Ip.Length > 0;
 
-    /// <summary>The address with the poolers' port; null if the cluster has none.</summary>
-    public static HostPort? EndPointOf(ClusterConfig config) =>
-        config.VirtualAddress.IsEnabled && PortsOf(config) is [var port, ..] ? new(config.VirtualAddress.Ip, port) : null;
+    public bool IsOnPrimary => IsEnabled && Follows == AddressTarget.Primary;
+
+    /// <summary>The address with the port of what it follows; null if the cluster has none.</summary>
+    public static HostPort? EndPointOf(ClusterConfig config) => ServerEndPointOf(config) ?? PoolerEndPointOf(config);
+
+    /// <summary>The address with the poolers' port; null unless it follows a pooler.</summary>
+    public static HostPort? PoolerEndPointOf(ClusterConfig config) =>
+        config.VirtualAddress is { IsEnabled: true, Follows: AddressTarget.Pooler } address && PoolerPortsOf(config) is [var port, ..]
+            ? new(address.Ip, port)
+            : null;
+
+    /// <summary>The address with the servers' port; null unless it follows the primary.</summary>
+    public static HostPort? ServerEndPointOf(ClusterConfig config) =>
+        config.VirtualAddress.IsOnPrimary && config.Nodes is [var node, ..] ? new(config.VirtualAddress.Ip, node.Port) : null;
+
+    /// <summary>The ports at which a holder may have clients. The primary's pooler also accepts connections at the address.</summary>
+    public static int[] ClientPortsOf(ClusterConfig config) =>
+        ServerEndPointOf(config) is { } server ? [server.Port, .. PoolerPortsOf(config)] : PoolerPortsOf(config);
 
     /// <summary>The canonical form; null for anything but an address that can move between hosts.</summary>
     public static string? Normalize(string text)
@@ -41,10 +68,13 @@ internal sealed record VirtualAddressConfig
     }
 
     public static TableSection<VirtualAddressConfig> Section() => new("virtual_address",
-        "One address for all clients. It belongs to a node whose pooler works.",
+        "One address for all clients. It belongs to a node whose pooler works, or to the primary.",
         c => c.VirtualAddress, (c, s) => c with { VirtualAddress = s })
     {
         { "ip", UnicastAddress, a => a.Ip, (a, v) => a with { Ip = v }, "An unused address in the nodes' network. Empty for none." },
+        { "follows", ConfigKinds.Choice<AddressTarget>(), a => a.Follows, (a, v) => a with { Follows = v },
+            "With pooler, clients connect to the poolers' port, and a planned failover does not disconnect them. With primary, they "
+            + "connect to nodes.port, and every failover moves the address. It also applies to sites.virtual_address." },
         { "callback", ConfigKinds.CommandLine, a => a.Callback, (a, v) => a with { Callback = v },
             "Program and arguments that an agent runs when its node acquires or releases the address. The event, the address and the "
             + "cluster name are appended." },
@@ -57,14 +87,24 @@ internal sealed record VirtualAddressConfig
         where error is not null
         select new ConfigViolation([option.Path], $"{option.Path} {error}");
 
-    private static int[] PortsOf(ClusterConfig config) =>
+    private static int[] PoolerPortsOf(ClusterConfig config) =>
         [.. config.Poolers.Where(pooler => pooler.Node.Length > 0).Select(pooler => pooler.Port).Distinct()];
+
+    private string? FindUnusedOption()
+    {
+        if (Callback.Count > 0)
+        {
+            return "is required with virtual_address.callback";
+        }
+
+        return Follows == AddressTarget.Pooler ? null : "is required with virtual_address.follows";
+    }
 
     private string? FindError(ClusterConfig config)
     {
         if (!IsEnabled)
         {
-            return Callback.Count == 0 || config.Sites.Count > 0 ? null : "is required with virtual_address.callback";
+            return config.Sites.Count > 0 ? null : FindUnusedOption();
         }
 
         if (!config.Manager.Has(ManagerCapability.ServerControl))
@@ -72,9 +112,16 @@ internal sealed record VirtualAddressConfig
             return "requires cluster.manager = \"native\"";
         }
 
-        if (PortsOf(config).Length != 1)
+        if (Follows == AddressTarget.Pooler && PoolerPortsOf(config).Length != 1)
         {
-            return "requires poolers on the nodes, all with the same port";
+            return "requires poolers on the nodes, all with the same port, or virtual_address.follows = \"primary\"";
+        }
+
+        var serverPorts = config.Nodes.Select(node => node.Port).Distinct().ToList();
+        if (Follows == AddressTarget.Primary && serverPorts.Count > 1)
+        {
+            return $"follows the primary, but the nodes have the ports {string.Join(" and ", serverPorts)}; "
+                + "give all nodes the same nodes.port, or set virtual_address.follows = \"pooler\"";
         }
 
         if (config.Nodes.Select(n => n.Host).Concat(config.Witnesses.Select(w => w.Host)).Concat(config.Poolers.Select(p => p.Host))

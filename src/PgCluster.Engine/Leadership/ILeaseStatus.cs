@@ -9,6 +9,12 @@ internal interface ILeaseStatus
     /// <inheritdoc cref="LeaderLease.Term"/>
     string? Term { get; }
 
+    /// <inheritdoc cref="LeaderLease.Timeline"/>
+    int Timeline { get; }
+
+    /// <inheritdoc cref="LeaderLease.Yields"/>
+    bool Yields { get; }
+
     /// <inheritdoc cref="LeaderLease.Token"/>
     CancellationToken Token { get; }
 

@@ -41,6 +41,9 @@ internal sealed partial class LeaderLease(
     /// <summary>True while etcd rejects the heartbeats for lack of space. No other node could acquire the lease then.</summary>
     public bool IsStoreFull => _hold?.IsStoreFull == true;
 
+    /// <summary>True while the lease is offered to an operation's target, or to this node's next agent process.</summary>
+    public bool Yields => _hold?.Yields == true;
+
     /// <summary>True if the server was stopped for an operation, and another node has since become the leader.</summary>
     public bool HasYielded => _hold is { Yields: true, IsReplaced: true };
 

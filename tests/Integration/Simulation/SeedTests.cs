@@ -9,6 +9,7 @@ public sealed class SeedTests
 
     private const int QuickSeeds = 16;
     private const int FirstSeedWithSites = 1_000_000;
+    private const int FirstSeedWithPrimaryAddress = 2_000_000;
 
     [Fact]
     public Task Fixed_seeds_pass() => RunSeedsAsync(1, QuickSeeds);
@@ -24,6 +25,15 @@ public sealed class SeedTests
     [Fact]
     [Trait("Run", "soak")]
     public Task New_seeds_with_sites_pass() => RunSeedsAsync(FirstSeedWithSites + Random.Shared.Next(990_000), 10000);
+
+    [Fact]
+    [Trait("Run", "all")]
+    public Task Fixed_seeds_with_an_address_on_the_primary_pass() => RunSeedsAsync(FirstSeedWithPrimaryAddress, 100);
+
+    [Fact]
+    [Trait("Run", "soak")]
+    public Task New_seeds_with_an_address_on_the_primary_pass() =>
+        RunSeedsAsync(FirstSeedWithPrimaryAddress + Random.Shared.Next(995_000), 5000);
 
     [Fact]
     public Task A_primary_that_a_planned_failover_has_stopped_returns_after_a_restore_of_etcd() => RunSeedsAsync(297488, 1);

@@ -14,6 +14,9 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     /// <summary>This many seeds, from this one on, have two sites.</summary>
     public const long SeedsWithSites = 1_000_000;
 
+    /// <summary>A million seeds, from this one on, have an address that follows the primary. Every fifth of them has two sites.</summary>
+    public const long SeedsWithPrimaryAddress = 2_000_000;
+
     /// <summary>The configuration files that differ from <see cref="Config"/>, by node.</summary>
     public ImmutableDictionary<string, ClusterConfig> Overrides { get; init; } = [];
 
@@ -68,7 +71,8 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
     /// <summary>Even seeds have the settings of a new cluster. Every third seed has a virtual address.</summary>
     public static ClusterSetup Choose(long seed, Dice dice)
     {
-        var hasSites = seed / SeedsWithSites == 1;
+        var hasPrimaryAddress = seed is >= SeedsWithPrimaryAddress and < SeedsWithPrimaryAddress + 1_000_000;
+        var hasSites = seed / SeedsWithSites == 1 || (hasPrimaryAddress && seed % 5 == 0);
         var isEven = seed % 2 == 0;
         ClusterSetup setup;
         if (hasSites)
@@ -90,7 +94,11 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
         }
 
         setup = setup with { Drift = dice.Chance(0.5) ? 0.02 : 0 };
-        if (seed % 3 == 0)
+        if (hasPrimaryAddress)
+        {
+            setup = setup.WithPrimaryAddress();
+        }
+        else if (seed % 3 == 0)
         {
             setup = setup.WithVirtualAddress();
         }
@@ -177,6 +185,11 @@ internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, boo
 
     public ClusterSetup WithVirtualAddress(params string[] callback) =>
         this with { Config = Config with { VirtualAddress = new() { Ip = "10.0.0.10", Callback = [.. callback] } } };
+
+    public ClusterSetup WithPrimaryAddress() =>
+        this with { Config = Config with { VirtualAddress = new() { Ip = "10.0.0.10", Follows = AddressTarget.Primary } } };
+
+    public ClusterSetup WithoutPoolers() => this with { Config = Config with { Poolers = [] } };
 
     public ClusterSetup WithBackups() => this with
     {

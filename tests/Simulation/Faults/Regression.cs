@@ -61,6 +61,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         .. SilenceScenarios.All,
         .. SafetyScenarios.All,
         .. AddressScenarios.All,
+        .. PrimaryAddressScenarios.All,
         .. SiteScenarios.All,
         .. SilentSiteScenarios.All,
         .. BoundaryScenarios.All,

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Features.Clients;
 using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Runtime;
@@ -57,4 +58,9 @@ internal sealed class AddressPort(SimulatedProcess caller, Node node, AddressSeg
 
     public async Task<string?> TryAsClientAsync(CancellationToken cancellationToken) =>
         await AnswersAsync(cancellationToken) ? null : "no pooler responds at the virtual address";
+
+    public Task<string?> FindCertificateFaultAsync(CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+
+    public Task<ProbeResult> LogInAsync(CancellationToken cancellationToken) => Task.FromResult(
+        segment.Route?.Server.AcceptsWrites == true ? new ProbeResult(ProbeOutcome.Queried) : new(ProbeOutcome.Failed, "no primary"));
 }

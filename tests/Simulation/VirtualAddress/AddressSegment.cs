@@ -18,6 +18,9 @@ internal sealed class AddressSegment(SimulatedCluster cluster)
 
     public int Moves { get; private set; }
 
+    /// <summary>How often a host has added the address while another running host had it.</summary>
+    public int Overlaps { get; private set; }
+
     public TimeSpan CallbackTime { get; set; }
 
     /// <summary>The node whose on_acquire has finished last, to which a cloud would deliver the packets.</summary>
@@ -30,6 +33,11 @@ internal sealed class AddressSegment(SimulatedCluster cluster)
 
     public void Hold(Node node)
     {
+        if (!Has(node) && Holders.Any(other => other.Host.IsOn))
+        {
+            Overlaps++;
+        }
+
         _assigned[node] = (node.Host.Boots, cluster.World.Now + AddressTiming.Lifetime);
         if (Reaches(node))
         {

@@ -52,6 +52,7 @@ public sealed class EveryOptionIsReadTests
         ["agent.pgcm_clients"] = ("[\"10.0.0.5\", \"fd00::/8\"]", ""),
         ["agent.key_retry_interval"] = ("\"2s\"", ""),
         ["virtual_address.ip"] = ("\"fd00::10\"", NodeWithPooler),
+        ["virtual_address.follows"] = ("\"primary\"", "ip = \"10.0.0.10\"\n" + NodeWithPooler),
         ["virtual_address.callback"] = ("[\"/bin/true\", \"-x\"]", "ip = \"10.0.0.10\"\n" + NodeWithPooler),
         ["agent.callback"] = ("[\"/bin/true\", \"-x\"]", ""),
         ["proxy.poll_interval"] = ("\"2m\"", ""),

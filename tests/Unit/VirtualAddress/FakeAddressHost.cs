@@ -1,3 +1,4 @@
+using PgCluster.Engine.Features.Clients;
 using PgCluster.Engine.Features.VirtualAddress;
 
 namespace PgCluster.Tests.Unit.VirtualAddress;
@@ -17,6 +18,8 @@ internal sealed class FakeAddressHost : IAddressHost
     public bool IsStalled { get; set; }
 
     public Func<bool, bool> CallbackSucceeds { get; set; } = _ => true;
+
+    public ProbeResult Login { get; set; } = new(ProbeOutcome.Queried);
 
     public List<string> Calls { get; } = [];
 
@@ -61,6 +64,10 @@ internal sealed class FakeAddressHost : IAddressHost
     }
 
     public Task<string?> TryAsClientAsync(CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+
+    public Task<string?> FindCertificateFaultAsync(CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+
+    public Task<ProbeResult> LogInAsync(CancellationToken cancellationToken) => Task.FromResult(Login);
 
     private Task Note(string call)
     {

@@ -146,7 +146,7 @@ public sealed class LocalAddressTests
         }
 
         _host.Calls.Clear();
-        await _address.RetireAsync(CancellationToken.None);
+        await _address.RetireAsync("it was removed", CancellationToken.None);
         Assert.Equal((calls, false), (string.Join(' ', _host.Calls), _address.IsHeld));
     }
 

@@ -39,7 +39,8 @@ public sealed class GetPgConnectionStringCommand : ClusterCmdlet
 
     /// <summary>
     /// Lists the servers instead of the poolers, for migrations, <c>LISTEN</c>, advisory locks, LDAP and Kerberos. The driver finds the
-    /// primary, or with <c>-ReadOnly</c> a standby. Every failover disconnects such a session.
+    /// primary, or with <c>-ReadOnly</c> a standby. Every failover disconnects such a session. For writes, a virtual address that
+    /// follows the primary replaces the servers.
     /// </summary>
     [Parameter]
     public SwitchParameter Direct { get; set; }

@@ -37,7 +37,8 @@ internal sealed class CallerProbe(ClusterConfig config, IProbeClient client, Fun
                     trials.Add(TryAsync(kind, $"pooler {pooler.Name} at {route}", node, route, probe));
                 }
 
-                if (node is not null && holders.Contains(node) && VirtualAddressConfig.EndPointOf(config.AtSite(site.Key)) is { } address)
+                var address = VirtualAddressConfig.PoolerEndPointOf(config.AtSite(site.Key));
+                if (node is not null && holders.Contains(node) && address is not null)
                 {
                     var shared = route with { Host = address.Host, Port = address.Port };
                     trials.Add(TryAsync(RouteKind.Address, $"the virtual address {shared} on {node}", node, shared, probe));
@@ -50,15 +51,37 @@ internal sealed class CallerProbe(ClusterConfig config, IProbeClient client, Fun
         async Task<RouteTrial> TryAsync(RouteKind kind, string name, string? node, ProbeRoute route, ProbeStatus own)
         {
             var logsIn = own.Result.IsSuccess && client.HasPassword;
-            var result = await ProbeAsync(route, logsIn, commits, cancellationToken);
-            if (result.IsFailure && result.Outcome != ProbeOutcome.Refused)
-            {
-                // A failover or a reload may have begun since the agent's probe.
-                result = await ProbeAsync(route, logsIn, commits: false, cancellationToken);
-            }
-
-            return new(kind, name, node, isLocal(route.Host), result);
+            return new(kind, name, node, isLocal(route.Host), await ProbeTwiceAsync(route, logsIn, commits, cancellationToken));
         }
+    }
+
+    /// <summary>Probes an address that follows the primary. It needs no pooler.</summary>
+    /// <param name="primary">Null if there is none, which other checks report.</param>
+    public async Task<IReadOnlyList<PreflightCheck>> TryPrimaryAddressAsync(
+        string? primary, bool commits, CancellationToken cancellationToken)
+    {
+        if (config.Nodes.FirstOrDefault(one => one.Name == primary) is not { } node
+            || ProbeRoute.ToPrimaryAddress(config.AtSite(node.Site)) is not { } route)
+        {
+            return [];
+        }
+
+        var result = await ProbeTwiceAsync(route, client.HasPassword, commits, cancellationToken);
+        var reachesServer = result.Outcome != ProbeOutcome.Unreachable
+            || await client.ConnectAsync(route with { Host = node.Host }, cancellationToken) is null;
+        return [ReachRule.JudgePrimaryAddress(route, node.Name, result, reachesServer)];
+    }
+
+    private async Task<ProbeResult> ProbeTwiceAsync(ProbeRoute route, bool logsIn, bool commits, CancellationToken cancellationToken)
+    {
+        var result = await ProbeAsync(route, logsIn, commits, cancellationToken);
+        if (result.IsFailure && result.Outcome != ProbeOutcome.Refused)
+        {
+            // A failover or a reload may have begun since the agent's probe.
+            result = await ProbeAsync(route, logsIn, commits: false, cancellationToken);
+        }
+
+        return result;
     }
 
     /// <summary>

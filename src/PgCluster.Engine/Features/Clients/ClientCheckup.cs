@@ -43,6 +43,11 @@ internal static class ClientCheckup
             string[] parts = [$"a client {verb} through {Poolers(probes)}", .. routes.Select(route => route.Evidence)];
             checks.Add(new(Probe, CheckStatus.Passed, string.Join("; ", parts)));
         }
+        else if (checks.Count == 0)
+        {
+            // Without poolers, the only route is an address that follows the primary.
+            checks.AddRange(routes);
+        }
 
         return checks;
     }

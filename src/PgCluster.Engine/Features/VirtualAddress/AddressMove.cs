@@ -25,11 +25,24 @@ internal sealed class AddressMove(ClusterScope cluster, ClusterView view, string
         {
             var now = await new ClusterObserver(cluster).ObserveAsync(cancellationToken);
             next = AddressCheckup.HoldersIn(now, cluster.Config.SiteOf(from)) is [var only] ? only : from;
-            var why = next == from ? "no other node has taken it" : await cluster.Peers.Address(from).TryAsClientAsync(cancellationToken);
+            var why = next == from ? "no other node has taken it" : await TryAsClientAsync(cancellationToken);
             return why is null ? null : new(Reason.NoEligibleCandidate, $"could not move the virtual address from {from}: {why}")
             {
                 Remedy = $"correct the problems that Test-PgCluster reports for the check {AddressCheckup.Name}",
             };
+        }
+    }
+
+    private async Task<string?> TryAsClientAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await cluster.Peers.Address(from).TryAsClientAsync(cancellationToken);
+        }
+        catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration)
+        {
+            // The address responds. A cluster without the probe's role must not fail every drain of its primary.
+            return null;
         }
     }
 }

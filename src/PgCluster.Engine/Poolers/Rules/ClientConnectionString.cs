@@ -43,13 +43,14 @@ internal static class ClientConnectionString
         if (config.Poolers.Count == 0)
         {
             throw new PgClusterException(
-                Reason.InvalidConfiguration, $"cluster {config.Name} has no pooler; add [[poolers]] to its configuration");
+                Reason.InvalidConfiguration, $"cluster {config.Name} has no pooler; add [[poolers]] to its configuration, or use -Direct");
         }
 
-        // Several PgBouncer processes may share an address (so_reuseport).
+        // An address that follows the primary is left out, because a planned failover would disconnect its clients. Several PgBouncer
+        // processes may share an address (so_reuseport).
         var hosts = config.Poolers.Select(pooler =>
-            VirtualAddressConfig.EndPointOf(config.AtSite(config.SiteOf(pooler))) ?? new HostPort(pooler.Host, pooler.Port)).Distinct();
-        return Build(driver, config, login, hosts);
+            VirtualAddressConfig.PoolerEndPointOf(config.AtSite(config.SiteOf(pooler))) ?? new HostPort(pooler.Host, pooler.Port));
+        return Build(driver, config, login, hosts.Distinct());
     }
 
     /// <summary>A string for these addresses, in this order.</summary>

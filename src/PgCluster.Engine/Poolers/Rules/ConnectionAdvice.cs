@@ -50,13 +50,14 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
         }
 
         // Only libpq has tcp_user_timeout. The other drivers need no warning if the only pooler is on an application host (it has no node),
-        // or if the first pooler's site has a virtual address.
+        // or if the first pooler's site has a virtual address for its poolers.
         if (driver != ClientDriver.Libpq && config.Poolers is not [{ Node: "" }]
-            && config.Poolers.Take(1).Any(first => !config.AtSite(config.SiteOf(first)).VirtualAddress.IsEnabled))
+            && config.Poolers.Take(1).Any(first => VirtualAddressConfig.PoolerEndPointOf(config.AtSite(config.SiteOf(first))) is null))
         {
+            var byAddress = config.VirtualAddress.Follows == AddressTarget.Primary ? "Use -Direct" : "Set virtual_address.ip";
             warnings.Add(
                 $"{(driver == ClientDriver.Jdbc ? "JDBC" : "Npgsql")} cannot tell a lost pooler host from a slow statement, "
-                + "so its clients can hang for 15 minutes or more. Set virtual_address.ip, or install a pooler on the application's "
+                + $"so its clients can hang for 15 minutes or more. {byAddress}, or install a pooler on the application's "
                 + "host with Add-PgClusterNode NAME -Install -PoolerOnly, and select it with -Pooler. If all statements are short, "
                 + $"set {(driver == ClientDriver.Jdbc ? "socketTimeout" : "Command Timeout")} instead.");
         }

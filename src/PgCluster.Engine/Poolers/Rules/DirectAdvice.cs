@@ -2,7 +2,8 @@ namespace PgCluster.Engine.Poolers;
 
 /// <summary>
 /// The connection string for applications that need a session of their own, such as migrations, LISTEN and advisory locks, or a login that
-/// PgBouncer lacks. It lists the servers, and the driver finds the primary among them.
+/// PgBouncer lacks. It lists the servers, and the driver finds the primary among them. For writes, an address that follows the primary
+/// replaces the servers of its site.
 /// </summary>
 internal static class DirectAdvice
 {
@@ -24,8 +25,13 @@ internal static class DirectAdvice
 
         var serverCa = config.Postgres.CaFile.Length > 0 ? config.Postgres.CaFile : null;
         var complete = login with { CaFile = login.CaFile ?? serverCa, PreparedStatements = true };
-        var text = ClientConnectionString.Build(driver, config, complete, nodes.Select(node => new HostPort(node.Host, node.Port)));
-        return new(text, [.. WarningsFor(driver)]);
+        var hosts = nodes.Select(node => FindAddress(node) ?? new HostPort(node.Host, node.Port)).Distinct();
+        var text = ClientConnectionString.Build(driver, config, complete, hosts);
+
+        // The next holder of an address resets the connections to a lost server.
+        return new(text, FindAddress(nodes[0]) is null ? [.. WarningsFor(driver)] : []);
+
+        HostPort? FindAddress(NodeConfig node) => isForReads ? null : VirtualAddressConfig.ServerEndPointOf(config.AtSite(node.Site));
     }
 
     private static IEnumerable<string> WarningsFor(ClientDriver driver)

@@ -10,6 +10,11 @@ internal sealed record ProbeRoute(string Host, int Port, string Database)
     /// <summary>The server and database to which a pooler sends the probe; null for a server.</summary>
     public ProbeRoute? Server { get; init; }
 
+    /// <summary>The route through a site's virtual address to the server; null unless that address follows the primary.</summary>
+    public static ProbeRoute? ToPrimaryAddress(ClusterConfig site) => VirtualAddressConfig.ServerEndPointOf(site) is { } address
+        ? new(address.Host, address.Port, "postgres") { CaFile = site.Postgres.CaFile }
+        : null;
+
     public override string ToString() => new HostPort(Host, Port).ToString();
 }
 

@@ -61,6 +61,40 @@ internal static class ReachRule
         }
     }
 
+    /// <summary>Judges an address that follows the primary. Only a login shows that the server at that address accepts writes.</summary>
+    /// <param name="reachesServer">False if this machine does not reach the primary at its own address either.</param>
+    public static PreflightCheck JudgePrimaryAddress(ProbeRoute route, string primary, ProbeResult result, bool reachesServer)
+    {
+        var name = $"the virtual address {route}";
+        if (result.IsSuccess)
+        {
+            var verb = result.Outcome == ProbeOutcome.Committed ? "commits" : "reaches the primary";
+            return new(ClientCheckup.Probe, CheckStatus.Passed, $"this machine {verb} through {name}");
+        }
+
+        if (result.Outcome == ProbeOutcome.Failed)
+        {
+            return Problem(CheckStatus.Failed, $"this machine cannot write through {name}: {result.Detail}",
+                $"check that no host other than {primary} has the address, and that the server's certificate names it", primary);
+        }
+
+        if (result.Outcome == ProbeOutcome.Unreachable && reachesServer)
+        {
+            return Problem(CheckStatus.Failed, $"this machine reaches the primary {primary}, but not {name}: {result.Detail}",
+                "correct the problems of the check VirtualAddress, and admit the applications to that address in the firewalls", primary);
+        }
+
+        if (result.Outcome == ProbeOutcome.Unreachable)
+        {
+            return Problem(CheckStatus.Warning, $"this machine cannot reach {name}, so the applications may not either",
+                "admit this machine to the servers' port, or run the check on a host of an application", null);
+        }
+
+        var cause = result.Outcome == ProbeOutcome.Skipped ? ProbeRule.WithoutPassword : result;
+        return Problem(CheckStatus.Warning, $"this machine reaches {name}, but cannot log in to verify the primary: {cause.Detail}",
+            cause.Remedy ?? $"admit the role {ProbeRole.Name} from this machine, or run the check on a host of an application", null);
+    }
+
     private static PreflightCheck Problem(CheckStatus status, string evidence, string remedy, string? node) =>
         new(ClientCheckup.Probe, status, evidence, remedy, Reason.PoolerUnreachable) { Node = node };
 }

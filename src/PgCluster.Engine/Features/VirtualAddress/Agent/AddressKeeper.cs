@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 /// The holder keeps the address while a majority of the agents, or etcd, confirms that record. The other agents replace a holder that is
 /// silent. Two holders endanger no data, because every pooler points to the primary.
 /// </summary>
-internal sealed class AddressKeeper : IAddressAgent
+internal sealed class AddressKeeper : IAddressKeeper
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(3);
 
@@ -65,6 +65,12 @@ internal sealed class AddressKeeper : IAddressAgent
         FalseAlarm = _timing.FalseAlarm,
         Fault = IsLeaving ? "it is shutting down or being removed" : Fitness.Fault ?? Local.Fault,
     };
+
+    public IEnumerable<(string Name, Func<CancellationToken, Task> RunAsync)> Loops =>
+    [
+        ("virtual address", RunAsync), ("pooler of the virtual address", Fitness.RunAsync),
+        ("probe of the virtual address", Probe.RunAsync), ("callback of the virtual address", Local.RunCallbacksAsync),
+    ];
 
     private string Self => _node.Self.Name;
 

@@ -143,8 +143,8 @@ internal sealed partial class LocalAddress(IAgentBasics node, ILocalSite site, I
         }
     });
 
-    /// <summary>Gives up an address that the configuration no longer has. Call it after the loops have ended.</summary>
-    public async Task RetireAsync(CancellationToken cancellationToken)
+    /// <summary>Resets the clients, and gives the address up. It awaits the callback, because the agent is stopping.</summary>
+    public async Task RetireAsync(string why, CancellationToken cancellationToken)
     {
         if (!IsHeld)
         {
@@ -154,7 +154,7 @@ internal sealed partial class LocalAddress(IAgentBasics node, ILocalSite site, I
         await TryAsync(async () =>
         {
             await host.RetireAsync(cancellationToken);
-            LogReleased(node.Logger, node.Self.Name, Ip, "the configuration no longer has it");
+            LogReleased(node.Logger, node.Self.Name, Ip, why);
         });
         _presence = Presence.Absent;
         if (node.Config.VirtualAddress.Callback.Count > 0)

@@ -1,6 +1,6 @@
 namespace PgCluster.Engine.Features.VirtualAddress;
 
-/// <summary>An agent's part in the virtual address. No call uses etcd or PostgreSQL.</summary>
+/// <summary>An agent's part in the virtual address. No call uses etcd.</summary>
 internal interface IAddressAgent
 {
     Task<AddressMessage> ExchangeAsync(AddressMessage message, CancellationToken cancellationToken);
@@ -9,5 +9,8 @@ internal interface IAddressAgent
     Task LeaveAsync(CancellationToken cancellationToken);
 
     /// <inheritdoc cref="IAddressHost.TryAsClientAsync"/>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.InvalidConfiguration"/>: an address that follows the primary responds, but no login is possible there.
+    /// </exception>
     Task<string?> TryAsClientAsync(CancellationToken cancellationToken);
 }

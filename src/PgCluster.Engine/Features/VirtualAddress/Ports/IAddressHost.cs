@@ -1,3 +1,5 @@
+using PgCluster.Engine.Features.Clients;
+
 namespace PgCluster.Engine.Features.VirtualAddress;
 
 /// <summary>The virtual address on this node's host. Methods throw <see cref="PgClusterException"/>.</summary>
@@ -6,7 +8,7 @@ internal interface IAddressHost
     /// <summary>Whether the kernel has the address, whichever program added it.</summary>
     bool IsAssigned();
 
-    /// <summary>Throws unless this host could take the address, and its pooler would accept connections there.</summary>
+    /// <summary>Throws unless this host could take the address, and its pooler or server would accept connections there.</summary>
     Task CheckAsync(CancellationToken cancellationToken);
 
     /// <summary>Adds or renews the address for <see cref="AddressTiming.Lifetime"/>, and announces it.</summary>
@@ -34,6 +36,12 @@ internal interface IAddressHost
     /// <summary>Runs virtual_address.callback.</summary>
     Task RunCallbackAsync(bool holds, CancellationToken cancellationToken);
 
-    /// <summary>Connects through the address, and verifies the local pooler's certificate. Returns the problem, or null.</summary>
+    /// <summary>Connects through the address, and verifies the local certificate. Returns the problem, or null.</summary>
     Task<string?> TryAsClientAsync(CancellationToken cancellationToken);
+
+    /// <summary>Why clients would reject the certificate of this host's pooler or server at the address; null if they would not.</summary>
+    Task<string?> FindCertificateFaultAsync(CancellationToken cancellationToken);
+
+    /// <summary>Logs in through an address that follows the primary, and verifies that the server accepts writes.</summary>
+    Task<ProbeResult> LogInAsync(CancellationToken cancellationToken);
 }

@@ -10,6 +10,12 @@ internal sealed record AddressStatus(string Node)
 
     public bool IsPrimary { get; init; }
 
+    /// <summary>True if its address follows the primary; otherwise null.</summary>
+    public bool? FollowsPrimary { get; init; }
+
+    /// <summary>Its timeline while it claims such an address as the leader; otherwise null.</summary>
+    public int? LeaderTimeline { get; init; }
+
     public bool IsDrained { get; init; }
 
     /// <summary>True if its pooler points to a node that it cannot reach, or that is not the primary.</summary>
