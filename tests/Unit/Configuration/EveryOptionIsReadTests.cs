@@ -350,8 +350,8 @@ public sealed class EveryOptionIsReadTests
     {
         TimeSpan duration => DurationText.Format(duration),
         TimeOnly time => $"{time.Hour}:{time.Minute:00}",
-        ClusterManager or CrashPolicy or FailoverMode or WatchdogMode or SynchronousMode or SynchronousMethod or ServerAuthentication =>
-            value.ToString()!.ToLowerInvariant(),
+        ClusterManager or CrashPolicy or FailoverMode or WatchdogMode or SynchronousMode or SynchronousMethod or ServerAuthentication
+            or AddressTarget => value.ToString()!.ToLowerInvariant(),
         QuorumRule.StrictMajority => "strict_majority",
         _ => value.ToString()!,
     };

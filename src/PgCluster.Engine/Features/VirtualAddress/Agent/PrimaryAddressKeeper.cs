@@ -13,8 +13,6 @@ namespace PgCluster.Engine.Features.VirtualAddress;
 /// </summary>
 internal sealed class PrimaryAddressKeeper : IAddressKeeper
 {
-    private const string Why = "it is the primary";
-
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(3);
 
     // How long a node declines the address after LeaveAsync.
@@ -203,7 +201,7 @@ internal sealed class PrimaryAddressKeeper : IAddressKeeper
         {
             _hadAddress = true;
             AppointSelf();
-            await Local.HoldAsync(Why, isInContact, _timing.Timeout / 2, cancellationToken);
+            await Local.HoldAsync("it is the primary", isInContact, _timing.Timeout / 2, cancellationToken);
         }
         else if (step == AddressStep.Withdraw)
         {
@@ -323,7 +321,7 @@ internal sealed class PrimaryAddressKeeper : IAddressKeeper
         var known = _record;
         if (known?.Node != Self)
         {
-            _record = new(Self, (known?.Term ?? 0) + 1, Why);
+            _record = new(Self, (known?.Term ?? 0) + 1, $"{Self} is the primary");
         }
     }
 
