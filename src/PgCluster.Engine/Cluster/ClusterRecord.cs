@@ -29,6 +29,9 @@ internal sealed record ClusterRecord(string SystemIdentifier, string Name, DateT
     /// <summary>The member slots from before the adoption, which the agents replace; null when there were none.</summary>
     public IReadOnlyList<FormerSlot>? FormerSlots { get; init; }
 
+    /// <summary>The logical slots of which the standbys drop the former manager's copies; null when there were none.</summary>
+    public IReadOnlyList<string>? CopiedSlots { get; init; }
+
     /// <summary>The system identifier that an operator has replaced with this one; null for the cluster's first.</summary>
     public string? Replaces { get; init; }
 

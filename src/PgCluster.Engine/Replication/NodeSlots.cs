@@ -92,6 +92,7 @@ internal sealed class NodeSlots
         SlotChange[] changes =
         [
             .. FormerSlotRule.Changes(former, self, server, leaderSlots),
+            .. FormerSlotRule.ChangesOfCopies(FormerSlotRule.PendingCopies(_node.Cluster, _node.Time.GetUtcNow()), server, leaderSlots),
             .. ExternalSlots.Changes(config.Rejoin, server, leaderSlots),
             .. leaderSlots is null ? SlotRule.Bypassed(config, server) : [],
             .. SlotHorizon.Changes(config.Rejoin, server, slot => _node.Time.GetElapsedTime(_idleSince[slot])),
@@ -146,7 +147,7 @@ internal sealed class NodeSlots
             case SlotChange.Create:
                 SlotLog.Created(_node.Logger, change.Slot);
                 break;
-            case SlotChange.Drop:
+            case SlotChange.Drop or SlotChange.DropCopy:
                 SlotLog.Dropped(_node.Logger, change.Slot);
                 break;
             case SlotChange.ClearXmin:

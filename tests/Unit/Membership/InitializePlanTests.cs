@@ -1,6 +1,8 @@
+using System.Text.Json;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Features.Membership;
+using PgCluster.Engine.Managers.Patroni;
 using PgCluster.Engine.Store;
 using PgCluster.Tests.Unit.Configuration;
 
@@ -168,6 +170,28 @@ public sealed class InitializePlanTests
         Assert.Empty(AdoptedSlots.Find(facts with { Config = Config with { Rejoin = new RejoinConfig { Slots = false } } }));
         Assert.Empty(
             AdoptedSlots.Find(facts with { Config = Config with { Rejoin = new() { ExternalSlots = ["pg01", "repmgr_slot_2"] } } }));
+    }
+
+    [Theory]
+    [InlineData("17.2", true, true)]
+    [InlineData("16.6", true, false)]
+    [InlineData("17.2", false, false)]
+    public void The_plan_drops_Patronis_copies_of_logical_slots_where_PostgreSQL_replaces_them(string version, bool isKept, bool drops)
+    {
+        var patroni = PatroniSettings.Parse(JsonElement.Parse("""{"slots": {"cdc": {"type": "logical"}, "gone": {"type": "logical"}}}"""));
+        var inherited = InheritedOptions.FromJson(new PatroniFacts("c", new(null, [], false, null), patroni, "1").Options.ToJson())!;
+        var facts = Facts(WithLogical(Primary()), WithLogical(Standby())) with
+        {
+            CopiedSlots = inherited.CopiedSlots!, Config = Config with { Rejoin = new() { LogicalSlots = isKept } },
+        };
+
+        Assert.Equal(drops ? ["cdc"] : [], AdoptedSlots.FindCopied(facts));
+        Assert.Equal(drops, Plans.Of(facts, new InitializeRequest()).Steps.Any(s => s.Name == "copies"));
+
+        NodeSurvey WithLogical(NodeSurvey survey) => With(survey, s => s with
+        {
+            ServerVersion = version, Slots = [new("cdc", true, false, false), new("own", true, false, false)],
+        });
     }
 
     [Fact]

@@ -88,6 +88,11 @@ internal sealed class ReplicationSlots
                   ELSE pg_create_physical_replication_slot({slot}, true)::text END
                 """,
             SlotChange.Drop => $"SELECT pg_drop_replication_slot(s.slot_name)::text FROM pg_replication_slots s WHERE {idle}",
+            SlotChange.DropCopy => $"""
+                SELECT pg_drop_replication_slot(s.slot_name)::text FROM pg_replication_slots s
+                WHERE s.slot_name = {slot} AND s.slot_type = 'logical' AND NOT s.active AND pg_is_in_recovery()
+                  AND NOT coalesce((to_jsonb(s) ->> 'synced')::boolean, false)
+                """,
             SlotChange.Advance { To: var to } => $"""
                 SELECT pg_replication_slot_advance(s.slot_name, '{to}')::text FROM pg_replication_slots s
                 WHERE {idle} AND s.restart_lsn < '{to}' AND (NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() > s.restart_lsn)

@@ -8,6 +8,9 @@ namespace PgCluster.Engine.Cluster;
 internal sealed record InheritedOptions(SynchronousMode Mode, int Standbys, SynchronousMethod Method, IReadOnlyList<string> ExternalSlots)
     : IJsonRecord
 {
+    /// <summary>The logical slots that the former manager has copied to the standbys; null for none.</summary>
+    public IReadOnlyList<string>? CopiedSlots { get; init; }
+
     public ClusterConfig ApplyTo(ClusterConfig file)
     {
         var config = file;

@@ -35,6 +35,15 @@ internal static class AdoptedSlots
         ];
     }
 
+    /// <summary>
+    /// The logical slots of which a standby has the former manager's copy. The copies stay where PostgreSQL will not synchronize the slots.
+    /// </summary>
+    public static IReadOnlyList<string> FindCopied(InitializeFacts facts) =>
+    [
+        .. Servers(facts).Where(n => LogicalSlots.AreKept(facts.Config, n.Server))
+            .SelectMany(n => FormerSlotRule.CopiesOn(n.Server, facts.CopiedSlots)).Distinct().Order(StringComparer.Ordinal),
+    ];
+
     /// <summary>The adoption plan's checks of slots; empty for a cluster without physical slots.</summary>
     public static IEnumerable<PreflightCheck> Checks(InitializeFacts facts, string? primary)
     {

@@ -13,6 +13,9 @@ internal sealed record InitializeFacts
     /// <summary>The cluster's system identifier as recorded in etcd; null when none is recorded.</summary>
     public ClusterRecord? Identity { get; init; }
 
+    /// <inheritdoc cref="InheritedOptions.CopiedSlots"/>
+    public IReadOnlyList<string> CopiedSlots { get; init; } = [];
+
     /// <summary>The etcd revision at which <see cref="Identity"/> was written; 0 when there is none.</summary>
     public long IdentityRevision { get; init; }
 

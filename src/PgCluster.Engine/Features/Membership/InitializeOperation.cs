@@ -26,6 +26,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     private (string SystemIdentifier, long Revision, int NextIncarnation)? _replaced;
 
     private IReadOnlyList<FormerSlot> _formerSlots = [];
+    private IReadOnlyList<string> _copiedSlots = [];
 
     protected override string Purpose => Plan.Kind;
 
@@ -74,6 +75,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         _systemId = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
         _replaced = request.Replace ? (facts.Identity!.SystemIdentifier, facts.IdentityRevision, facts.Identity.NextIncarnation) : null;
         _formerSlots = AdoptedSlots.Find(facts);
+        _copiedSlots = AdoptedSlots.FindCopied(facts);
         LockStep();
         Step("recheck", "verify that the servers have not changed since planning", All, NoticeTimeout, Guarded(RecheckAsync));
         Step("names", "set each standby's application_name to its node name (ALTER SYSTEM and reload)", renamed, Options.FollowTimeout,
@@ -88,6 +90,12 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         {
             Step("slots", $"move each standby to its {SlotName.Prefix} slot, then drop {FormerSlotNames} on every node", All,
                 NoticeTimeout + Options.FollowTimeout, Guarded(ReplaceSlotsAsync));
+        }
+
+        if (_copiedSlots.Count > 0)
+        {
+            Step("copies", $"drop the standbys' copies of the logical slots {string.Join(", ", _copiedSlots)}", Others,
+                NoticeTimeout + Options.FollowTimeout, Guarded(DropCopiesAsync));
         }
 
         Step("stream", "wait until every standby streams, and verify that no server was restarted", Others is [] ? null : Others,
@@ -106,8 +114,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         }
 
         var state = await ClusterState.ReadAsync(Store, Config, cancellationToken);
+        var inherited = InheritedOptions.FromJson((await Store.GetAsync(StoreKeys.Inherited, cancellationToken))?.Value);
         return facts with
         {
+            CopiedSlots = inherited?.CopiedSlots ?? [],
             Identity = state.Cluster,
             IdentityRevision = state[StoreKeys.Cluster]?.ModRevision ?? 0,
             Leader = state.Leader,
@@ -146,7 +156,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         // A plan has no steps if a check has failed. Otherwise Decide has also set the fields of the second operation.
         var isSamePlan = now.Steps.Count > 0 && now.To == Plan.To
             && now.Steps.Select(s => (s.Name, s.Node)).SequenceEqual(Plan.Steps.Select(s => (s.Name, s.Node)));
-        var hasSameFacts = again._systemId == _systemId && again._replaced == _replaced && again._formerSlots.SequenceEqual(_formerSlots);
+        var hasSameFacts = again._systemId == _systemId && again._replaced == _replaced && again._formerSlots.SequenceEqual(_formerSlots)
+            && again._copiedSlots.SequenceEqual(_copiedSlots);
         if (!isSamePlan || !hasSameFacts)
         {
             var changed = now.Checks.FirstOrDefault(c => c.Status == CheckStatus.Failed);
@@ -199,6 +210,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         var identity = new ClusterRecord(_systemId!, Config.Name, Time.GetUtcNow(), request.Actor)
         {
             FormerSlots = _formerSlots.Count > 0 ? _formerSlots : null,
+            CopiedSlots = _copiedSlots.Count > 0 ? _copiedSlots : null,
             Replaces = _replaced?.SystemIdentifier,
             Incarnation = _replaced?.NextIncarnation ?? 1,
         };
@@ -237,21 +249,35 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         return $"{Primary.Name} is the leader, and {wanted} is published";
     }
 
-    /// <summary>The agents do the work (<see cref="FormerSlotRule"/>), and finish it even if this step does not.</summary>
     private async Task<string> ReplaceSlotsAsync(CancellationToken cancellationToken)
+    {
+        await UntilDroppedAsync(
+            server => server.Slots.Where(s => !s.Logical).Select(s => s.Name).Intersect(_formerSlots.Select(former => former.Name)),
+            cancellationToken);
+        return $"{FormerSlotNames} dropped";
+    }
+
+    private async Task<string> DropCopiesAsync(CancellationToken cancellationToken)
+    {
+        await UntilDroppedAsync(server => FormerSlotRule.CopiesOn(server, _copiedSlots), cancellationToken);
+        return $"the copies of {string.Join(", ", _copiedSlots)} are dropped";
+    }
+
+    /// <summary>The agents do the work (<see cref="FormerSlotRule"/>), and finish it even if the step does not.</summary>
+    /// <param name="findLeft">The slots that a server has yet to drop.</param>
+    private async Task UntilDroppedAsync(Func<PostgresStatus, IEnumerable<string>> findLeft, CancellationToken cancellationToken)
     {
         var began = Time.GetTimestamp();
         foreach (var node in All.Where(n => _startedAt[n] is not null))
         {
-            while ((await ServerOfAsync(node, cancellationToken)).Slots
-                .FirstOrDefault(s => !s.Logical && _formerSlots.Any(former => former.Name == s.Name)) is { } left)
+            while (findLeft(await ServerOfAsync(node, cancellationToken)).FirstOrDefault() is { } left)
             {
                 // Fail shortly before the step times out, so that the error can name the cause.
                 if (Time.GetElapsedTime(began) > 0.9 * (NoticeTimeout + Options.FollowTimeout))
                 {
                     throw new PgClusterException(
                         Reason.StepTimeout,
-                        $"{node} still has slot {left.Name}, which retains WAL; the agents keep trying, so check their logs "
+                        $"{node} still has slot {left}, which retains WAL; the agents keep trying, so check their logs "
                             + "(if an agent is outdated, upgrade it with Update-PgDaemon)")
                     {
                         Target = node,
@@ -261,8 +287,6 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                 await Task.Delay(Poll, Time, cancellationToken);
             }
         }
-
-        return $"{FormerSlotNames} dropped";
     }
 
     private async Task<string> StreamAsync(TimeSpan budget, CancellationToken cancellationToken)

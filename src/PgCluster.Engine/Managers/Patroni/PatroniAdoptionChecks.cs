@@ -9,7 +9,10 @@ namespace PgCluster.Engine.Managers.Patroni;
 internal sealed record PatroniFacts(string Name, PatroniCluster Cluster, PatroniSettings Settings, string? SystemIdentifier)
 {
     public InheritedOptions Options =>
-        new(Settings.Synchronous.Mode, Settings.Synchronous.Standbys, Settings.Synchronous.Method, ExternalSlots);
+        new(Settings.Synchronous.Mode, Settings.Synchronous.Standbys, Settings.Synchronous.Method, ExternalSlots)
+        {
+            CopiedSlots = Settings.LogicalSlots.Count > 0 ? Settings.LogicalSlots : null,
+        };
 
     /// <summary>
     /// Patroni's permanent physical slots that belong to other programs. A slot with a member's name is left out, because that member
@@ -71,7 +74,8 @@ internal static class PatroniAdoptionChecks
         {
             yield return new("PatroniSlots", CheckStatus.Warning,
                 $"Patroni copies these logical slots to the standbys: {Sorted(patroni.Settings.LogicalSlots)}",
-                "drop the copies on the standbys after the adoption; the slots survive a failover only in PostgreSQL 17 and later");
+                "with PostgreSQL 17 or later and rejoin.logical_slots, the agents replace the inactive copies with synchronized slots; "
+                    + "otherwise drop the copies after the adoption, and the slots do not survive a failover");
         }
 
         foreach (var member in patroni.Cluster.Members.Where(m => m.Tags.Tags?.Contains(PatroniTags.NoStream) == true))

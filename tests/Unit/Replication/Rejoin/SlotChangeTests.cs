@@ -103,6 +103,27 @@ public sealed class SlotChangeTests
         Assert.Empty(FormerSlotRule.Pending(cluster, adopted.AddHours(25)));
     }
 
+    [Theory]
+    [InlineData(NodeRole.Standby, "cdc", true, false, false, true, true)]
+    [InlineData(NodeRole.Primary, "cdc", true, false, false, true, false)]
+    [InlineData(NodeRole.Standby, "other", true, false, false, true, false)]
+    [InlineData(NodeRole.Standby, "cdc", false, false, false, true, false)]
+    [InlineData(NodeRole.Standby, "cdc", true, true, false, true, false)]
+    [InlineData(NodeRole.Standby, "cdc", true, false, true, true, false)]
+    [InlineData(NodeRole.Standby, "cdc", true, false, false, false, false)]
+    public void Only_a_standby_with_a_leader_drops_an_idle_copy_of_a_logical_slot_that_is_not_synchronized(
+        NodeRole role, string name, bool logical, bool active, bool synced, bool hasLeader, bool isDropped)
+    {
+        var adopted = DateTimeOffset.UnixEpoch;
+        var cluster = ClusterRecord.FromJson(new ClusterRecord("7", "c", adopted, "me") { CopiedSlots = ["cdc"] }.ToJson());
+        var server = Server(role, new ReplicationSlot(name, logical, active, synced));
+
+        var changes = FormerSlotRule.ChangesOfCopies(FormerSlotRule.PendingCopies(cluster, adopted), server, hasLeader ? [] : null);
+
+        Assert.Equal(isDropped ? [new SlotChange.DropCopy("cdc")] : [], changes);
+        Assert.Empty(FormerSlotRule.PendingCopies(cluster, adopted.AddHours(25)));
+    }
+
     private static PostgresStatus Server(NodeRole role, params ReplicationSlot[] slots) =>
         new() { State = NodeState.Running, Role = role, ReplayLsn = new Lsn(5000), Slots = slots };
 

@@ -13,6 +13,24 @@ internal static class FormerSlotRule
     public static IReadOnlyList<FormerSlot> Pending(ClusterRecord? cluster, DateTimeOffset now) =>
         cluster?.FormerSlots is { } slots && now - cluster.InitializedAt < RecordLifetime ? slots : [];
 
+    /// <summary>The logical slots whose copies are still to be dropped.</summary>
+    public static IReadOnlyList<string> PendingCopies(ClusterRecord? cluster, DateTimeOffset now) =>
+        cluster?.CopiedSlots is { } slots && now - cluster.InitializedAt < RecordLifetime ? slots : [];
+
+    /// <summary>
+    /// The former manager's copies of these logical slots on a server. PostgreSQL cannot synchronize a slot while such a copy has its name.
+    /// A slot on the primary is the original, and an active one has a consumer.
+    /// </summary>
+    public static IEnumerable<string> CopiesOn(PostgresStatus server, IReadOnlyList<string> copied) => server.Role == NodeRole.Standby
+        ? server.Slots.Where(s => s is { Logical: true, Active: false, Synced: false }).Select(s => s.Name).Intersect(copied)
+        : [];
+
+    /// <summary>The copies that this server can drop. It keeps them while there is no leader, because it may be promoted.</summary>
+    /// <param name="leaderSlots">The leader's slots; null when this server is the leader, or there is none.</param>
+    public static IEnumerable<SlotChange> ChangesOfCopies(
+        IReadOnlyList<string> copied, PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots) =>
+        leaderSlots is null ? [] : CopiesOn(server, copied).Select(name => new SlotChange.DropCopy(name));
+
     /// <summary>True when the standby streams through a former slot and the leader has PgCluster's slot for it.</summary>
     public static bool MustMove(
         IReadOnlyList<FormerSlot> former, string self, PostgresStatus standby, IReadOnlyList<ReplicationSlot> leaderSlots) =>

@@ -81,7 +81,8 @@ internal static partial class LogicalSlots
     /// <summary>Whether this server's standbys can copy logical slots at all.</summary>
     public static bool CanBeCopied(PostgresStatus server) => PostgresVersions.MajorOf(server.ServerVersion) >= FirstVersion;
 
-    private static bool AreKept(ClusterConfig config, PostgresStatus server) =>
+    /// <summary>Whether the agents have this server take part in the synchronization of logical slots.</summary>
+    public static bool AreKept(ClusterConfig config, PostgresStatus server) =>
         config.Rejoin is { Slots: true, LogicalSlots: true } && CanBeCopied(server);
 
     /// <summary>The active physical slots of this server's synchronous standbys.</summary>

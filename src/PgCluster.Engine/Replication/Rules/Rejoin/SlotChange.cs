@@ -8,6 +8,9 @@ internal abstract record SlotChange(string Slot)
 
     public sealed record Drop(string Slot) : SlotChange(Slot);
 
+    /// <summary>Drops a logical slot on a standby, unless it is active or synchronized.</summary>
+    public sealed record DropCopy(string Slot) : SlotChange(Slot);
+
     /// <summary>Advances the slot to <paramref name="To"/>, or as far as the server has WAL.</summary>
     public sealed record Advance(string Slot, Lsn To) : SlotChange(Slot);
 
