@@ -119,6 +119,33 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         await RunUntilAsync(() => _keys.TryGetValue("/master", out var entry) && entry.Value == "10.0.0.2");
     }
 
+    [Theory]
+    [InlineData(false, 1)]
+    [InlineData(true, 0)]
+    public async Task A_promotion_is_added_to_the_history_once_unless_a_planned_failover_has_requested_it(bool isPlanned, int entries)
+    {
+        _store.PutAsync(default!, default!, default, Token)
+            .ReturnsForAnyArgs(c => Task.FromResult(Put(c.ArgAt<string>(0), c.ArgAt<string>(1)).ModRevision));
+        if (isPlanned)
+        {
+            var group = PacemakerRoles.Of(SampleCib.Of("STOP", "PRI", "HS:sync")).Resource.Group!;
+            var move = new PendingCleanup(CleanupKind.Move, group, Put("/master/lock", "").Key, PendingCleanup.AnyRevision);
+            Put(move.Key, move.ToJson());
+        }
+
+        // The second time, the key was only edited.
+        for (var round = 0; round < 2; round++)
+        {
+            Put("/master", "10.0.0.3");
+            await RunUntilAsync(() => _keys["/master"].Value == "10.0.0.2");
+        }
+
+        var history = _keys.Values.Where(e => e.Key.StartsWith(StoreKeys.History, StringComparison.Ordinal))
+            .Select(e => OperationHistory.FromJson(e.Value)!).ToList();
+        Assert.Equal(entries, history.Count);
+        Assert.All(history, report => Assert.Equal(("takeover", "pg03", "pg02"), (report.Kind, report.OldPrimary, report.NewPrimary)));
+    }
+
     [Fact]
     public async Task Without_quorum_nothing_is_published()
     {

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Node;
+
 namespace PgCluster.Engine.Managers.Pacemaker;
 
 /// <summary>
@@ -7,6 +9,10 @@ namespace PgCluster.Engine.Managers.Pacemaker;
 /// </summary>
 internal sealed class PacemakerPublisher(PacemakerContext node)
 {
+    // The primary whose address the key had, or was given, in an earlier round. A key that differs while this node is still the primary was
+    // edited, and shows no failover.
+    private string? _lastPublished;
+
     /// <summary>Reads the key. Call this before querying Pacemaker.</summary>
     public Task<StoreEntry?> ReadAsync(CancellationToken cancellationToken) => node.Store.GetAsync(node.Keys.Primary, cancellationToken);
 
@@ -18,18 +24,26 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
         if (look.Roles?.Primary is { } primary
             && (primary.Node.Name != node.Self.Name || own is { Role: NodeRole.Primary, State: NodeState.Running }))
         {
-            await WriteAsync(before, primary.Node, cancellationToken);
+            var isWritten = await WriteAsync(before, primary.Node, cancellationToken);
+            var isNewPrimary = _lastPublished != primary.Node.Name;
+            _lastPublished = primary.Node.Name;
+
+            // The write of only one agent succeeds, so each failover gets one entry.
+            if (isWritten && isNewPrimary)
+            {
+                await RecordFailoverAsync(before?.Value, primary.Node.Name, look.Roles.Resource, cancellationToken);
+            }
         }
     }
 
-    /// <summary>Writes the primary's address if the key has another value.</summary>
+    /// <summary>Writes the primary's address if the key has another value. Returns true if it has written it.</summary>
     /// <param name="before">The key as read before Pacemaker was queried. If it has changed since, nothing is written.</param>
-    public async Task WriteAsync(StoreEntry? before, CibNode primary, CancellationToken cancellationToken)
+    public async Task<bool> WriteAsync(StoreEntry? before, CibNode primary, CancellationToken cancellationToken)
     {
         var address = await AddressOfAsync(primary, cancellationToken);
         if (before?.Value == address)
         {
-            return;
+            return false;
         }
 
         var commit = await node.Store.CommitAsync(
@@ -40,6 +54,8 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
         {
             PacemakerLog.Published(node.Logger, address, primary.Name, commit.Revision);
         }
+
+        return commit.Succeeded;
     }
 
     /// <summary>Publishes this node, whose server accepts writes since Pacemaker promoted it.</summary>
@@ -57,4 +73,23 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
         node.Config.Nodes.FirstOrDefault(n => n.Name == primary.Name) is { } known
             ? new PrimaryAddress(known.Host, known.Port).ToString()
             : await node.Pacemaker.GetAddressAsync(primary.Id, cancellationToken);
+
+    /// <summary>Adds a promotion that no planned failover has requested to the history. A planned failover writes its own report.</summary>
+    /// <param name="oldAddress">The key's previous value; null if it was absent.</param>
+    private async Task RecordFailoverAsync(string? oldAddress, string primary, PgsqlResource resource, CancellationToken cancellationToken)
+    {
+        var old = node.Config.Nodes.FirstOrDefault(n => new PrimaryAddress(n.Host, n.Port).ToString() == oldAddress);
+        var moveKey = PendingCleanup.KeyOf(CleanupKind.Move, resource.Group!);
+        if (old is null || await node.Store.GetAsync(moveKey, cancellationToken) is not null)
+        {
+            return;
+        }
+
+        var history = new NodeHistory(node.Self.Name, node.Config.Name, node.Store, node.Time);
+        var report = history.Describe(OperationKinds.Takeover, $"Pacemaker promoted {primary} in place of {old.Name}", history.Now) with
+        {
+            Node = null, OldPrimary = old.Name, NewPrimary = primary, Forced = true,
+        };
+        await OperationHistory.TryAddAsync(node.Store, report, node.Config.Etcd.Timeout, node.Time);
+    }
 }
