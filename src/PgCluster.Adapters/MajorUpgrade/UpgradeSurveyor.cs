@@ -45,6 +45,7 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
             'lock_slots', current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int,
             'archives', current_setting('archive_mode') <> 'off' AND archiver <> '',
             'has_unversioned_archive', current_setting('archive_mode') <> 'off' AND archiver !~ '^$|PG_VERSION|{PgBackRest.OwnCommandMark}',
+            'archives_to_stanza', archiver ~ 'pgbackrest',
             'has_restore_command', current_setting('restore_command') <> '' AND archiver !~ 'pgbackrest')::text
         FROM pg_roles, concat(current_setting('archive_command'), current_setting('archive_library', true)) AS archiver
         WHERE oid = 10 AND current_setting('is_superuser') = 'on'

@@ -155,11 +155,18 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
         catch (HandoffException e)
         {
-            Record.Fail($"could not listen on {endPoint}: {e.Message}");
-            throw new PgClusterException(
-                Reason.InvalidConfiguration, $"the agent cannot listen on {endPoint}: {e.Message}", e) { Target = endPoint.ToString() };
+            var cause = DescribeListenError(e);
+            Record.Fail(cause);
+            throw new PgClusterException(Reason.InvalidConfiguration, cause, e) { Target = endPoint.ToString() };
         }
     }
+
+    /// <summary>The message of the error already names the address.</summary>
+    internal static string DescribeListenError(HandoffException error) =>
+        error.InnerException is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse }
+            ? $"{error.Message}; stop the process that has this port, or change the port; "
+                + "a proxy and an agent on one host need different ports in poolers.keeper and nodes.agent"
+            : error.Message;
 
     /// <summary>
     /// Runs a preparation while the predecessor is still active, so that the predecessor can continue if the preparation fails. Without a

@@ -34,6 +34,8 @@ internal static partial class SwitchoverPreflight
         PreflightCheck[] logical = [.. LogicalChecks(facts, options)];
         PreflightCheck[] changelog = [.. ChangelogChecks(facts, options)];
         var (engine, reasons) = Choose(options.Engine, logical, changelog);
+        logical = WithObstaclesOf(SwitchoverEngine.Changelog, changelog, logical);
+        changelog = WithObstaclesOf(SwitchoverEngine.Logical, logical, changelog);
         PreflightCheck[] ofRows = [.. LossChecks(facts, options), .. ActivityChecks(facts, options)];
         return new(
             [
@@ -88,6 +90,20 @@ internal static partial class SwitchoverPreflight
         }
 
         return (SwitchoverEngine.Changelog, ["logical replication is not available", .. obstacles]);
+    }
+
+    /// <summary>Where a remedy offers the other engine although that is refused too, names what it needs first.</summary>
+    private static PreflightCheck[] WithObstaclesOf(SwitchoverEngine other, PreflightCheck[] otherChecks, PreflightCheck[] checks)
+    {
+        var failed = otherChecks.Where(c => c.Status == CheckStatus.Failed).Select(c => $"{c.Name} ({c.Evidence})").ToList();
+        if (failed.Count == 0)
+        {
+            return checks;
+        }
+
+        var offer = $"use -Engine {other}";
+        var condition = $"remove the obstacles of -Engine {other}, which fails {string.Join(" and ", failed)}";
+        return [.. checks.Select(c => c with { Remedy = c.Remedy.Replace(offer, condition, StringComparison.Ordinal) })];
     }
 
     private static PreflightCheck Options(SwitchoverOptions options)

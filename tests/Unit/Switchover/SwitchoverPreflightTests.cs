@@ -272,6 +272,19 @@ public sealed class SwitchoverPreflightTests
 
     private static SwitchoverOptions Accepting(SwitchoverRisk risk) => Facts.Options with { Accept = [risk] };
 
+    [Theory]
+    [InlineData(SwitchoverEngine.Auto, "LogicalUnlogged", "ChangelogKeys")]
+    [InlineData(SwitchoverEngine.Changelog, "ChangelogKeys", "LogicalUnlogged")]
+    public void A_refusal_does_not_recommend_an_engine_that_is_refused_too(SwitchoverEngine engine, string check, string otherCheck)
+    {
+        var facts = Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { Unlogged = true, Key = [] }) });
+
+        var remedy = SwitchoverPreflight.Assess(facts, Facts.Options with { Engine = engine }).Checks.Single(c => c.Name == check).Remedy;
+
+        Assert.DoesNotContain("use -Engine", remedy, StringComparison.Ordinal);
+        Assert.Contains(otherCheck, remedy, StringComparison.Ordinal);
+    }
+
     private static SwitchoverFacts Source(Func<DatabaseFacts, DatabaseFacts> change) =>
         Facts.Good with { Source = change(Facts.Good.Source) };
 

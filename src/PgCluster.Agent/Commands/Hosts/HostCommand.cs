@@ -40,11 +40,29 @@ internal static class HostCommand
             }
 
             var config = ConfigurationOptions.Load(parsed, UnitsConfigFile).Config;
-            var host = new HostRoles(config, config.Node(config.NodeNamed(parsed.GetValue(node) ?? Environment.MachineName)).Name);
+            var host = new HostRoles(config, NodeOf(config, parsed.GetValue(node), Environment.MachineName));
             var operation = new HostSetup(host, parsed.GetValue(followLogins), Caller.Name, TimeProvider.System);
             await operation.PlanAsync(cancellationToken);
             return await new OperationCommand(parsed, operation) { MayBeEmpty = true }.RunAsync(cancellationToken);
         }));
         return new Command("host", "Sets up this host.") { setup };
+    }
+
+    /// <param name="given">The value of --node; null for none.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
+    internal static string NodeOf(ClusterConfig config, string? given, string hostName)
+    {
+        var name = config.NodeNamed(given ?? hostName);
+        if (given is null && config.Nodes.All(node => node.Name != name))
+        {
+            var nodes = string.Join(", ", config.Nodes.Select(node => node.Name));
+            throw new PgClusterException(
+                Reason.NodeNotFound, $"no node has this host's name {hostName}; specify its node with --node (one of {nodes})")
+            {
+                Target = hostName,
+            };
+        }
+
+        return config.Node(name).Name;
     }
 }

@@ -81,8 +81,23 @@ internal static class RestartChecks
                 CultureInfo.InvariantCulture,
                 $"commits need {policy.Count} of {string.Join(", ", synchronous.Select(n => n.Name))}, "
                     + $"so they will block while {node.Name} restarts"),
-                "restore another synchronous standby first");
+                RemedyForBlockedCommits(view, node, synchronous));
         }
+    }
+
+    /// <summary>With synchronous.method = first, as under Patroni's synchronous mode, a healthy standby is often not in the list.</summary>
+    private static string RemedyForBlockedCommits(ClusterView view, NodeObservation node, NodeObservation[] synchronous)
+    {
+        var spare = view.Nodes.Except(synchronous).Select(n => n.Node).Where(n => n.Upstream == view.Primary?.Name)
+            .FirstOrDefault(n => n is { Role: NodeRole.Standby, State: NodeState.Running, Suspended: null, IsRemote: false });
+        if (spare is null)
+        {
+            return "restore another synchronous standby first";
+        }
+
+        return view.SynchronousMode == SynchronousMode.Manual
+            ? $"add {spare.Name} to synchronous_standby_names first"
+            : $"to avoid that wait, run Suspend-PgClusterNode {node.Name} first; the leader then chooses another synchronous standby";
     }
 
     /// <summary>

@@ -142,5 +142,20 @@ public sealed class RestartPlanTests
         Assert.Equal(warnings, plan.Checks.Count(c => c is { Name: "Synchronous", Status: CheckStatus.Warning }));
     }
 
+    [Theory]
+    [InlineData(true, true, "run Suspend-PgClusterNode pg02 first")]
+    [InlineData(false, true, "add pg03 to synchronous_standby_names")]
+    [InlineData(true, false, "restore another synchronous standby")]
+    public void The_remedy_for_blocked_commits_uses_a_healthy_standby(bool isManaged, bool isOtherHealthy, string remedy)
+    {
+        var view = SampleView.Sound().Server("pg01", s => s with { SynchronousStandbyNames = "FIRST 1 (pg02)" })
+            .With("pg02", n => n with { SyncState = SyncState.Sync }).With("pg03", n => n with { SyncState = SyncState.Async })
+            with { SynchronousMode = isManaged ? SynchronousMode.Availability : SynchronousMode.Manual };
+
+        var plan = Assess(isOtherHealthy ? view : view.Down("pg03"), new RestartRequest { Nodes = ["pg02"] });
+
+        Assert.Contains(remedy, plan.Checks.Single(c => c.Name == "Synchronous").Remedy, StringComparison.Ordinal);
+    }
+
     private static OperationPlan Assess(ClusterView view, RestartRequest request) => Plans.Of(view, request, Options);
 }

@@ -3,12 +3,15 @@ namespace PgCluster.Engine.Features.MajorUpgrade;
 /// <summary>Names the objects of the primary that pg_upgrade would refuse or lose.</summary>
 internal static class UpgradeDataChecks
 {
-    public static IEnumerable<PreflightCheck> Run(UpgradeSurvey survey, int from, int timeline)
+    public static IEnumerable<PreflightCheck> Run(UpgradeSurvey survey, int from, int timeline, BackupConfig backup)
     {
         // The subscriptions whose state pg_upgrade does not transfer from this version. The key is true for enabled ones.
         var lost = survey.Databases.Where(_ => from < UpgradeRule.FirstToKeepLogicalState)
             .SelectMany(database => database.Subscriptions?.Select(s => (Name: $"{s.Key} in {database.Name}", IsEnabled: s.Value)) ?? [])
             .ToLookup(subscription => subscription.IsEnabled, subscription => subscription.Name);
+
+        // With [backup], an administrator's command may call pgBackRest. The leader then upgrades the stanza, which separates the versions.
+        var upgradesStanza = survey.ArchivesToStanza && backup is { IsEnabled: true, ReadOnly: false };
         return
         [
             .. About(survey.Databases.Where(d => d.Error is not null).Select(d => $"{d.Name} ({d.Error})"),
@@ -38,7 +41,7 @@ internal static class UpgradeDataChecks
             .. About(lost[false],
                 new("UpgradeSubscriptions", CheckStatus.Warning, "these disabled subscriptions lose their lists of tables",
                     "before their publishers write again, enable them and run REFRESH PUBLICATION WITH (copy_data = false)")),
-            .. Archive(survey, timeline),
+            .. upgradesStanza ? [] : Archive(survey, timeline),
         ];
     }
 

@@ -196,7 +196,8 @@ internal sealed class UpgradeOperation(ClusterScope cluster, MajorUpgradeRequest
         ThrowIfFailed(
         [
             .. UpgradeChecks.OfCluster(view, await ReadStateAsync(cancellationToken), Layout, Config),
-            .. UpgradeDataChecks.Run(await Agent.SurveyAsync(cancellationToken), Details.From, view.Primary.Postgres.Timeline),
+            .. UpgradeDataChecks.Run(
+                await Agent.SurveyAsync(cancellationToken), Details.From, view.Primary.Postgres.Timeline, Config.Backup),
         ]);
         return "";
     }

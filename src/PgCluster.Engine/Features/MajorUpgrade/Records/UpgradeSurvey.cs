@@ -25,6 +25,9 @@ internal sealed record UpgradeSurvey(
     /// <summary>True if the server uses a WAL archive that is not PgCluster's, through a command that does not name the version.</summary>
     public bool HasUnversionedArchive { get; init; }
 
+    /// <summary>True if archive_command calls pgBackRest.</summary>
+    public bool ArchivesToStanza { get; init; }
+
     public bool HasRestoreCommand { get; init; }
 }
 
