@@ -41,12 +41,12 @@ internal static class ConfigurationQuery
           'prepared_transactions', (SELECT count(*) FROM pg_prepared_xacts),
           'logins', (SELECT coalesce(json_agg(l), '[]') FROM (
             SELECT host(a.client_addr) AS address, a.datname AS database, a.usename AS user, coalesce(t.ssl, false) AS uses_tls,
-              count(*) AS sessions, (WITH RECURSIVE granted AS (
+              coalesce(g.encrypted, false) AS uses_gss, count(*) AS sessions, (WITH RECURSIVE granted AS (
                   SELECT a.usesysid AS id UNION SELECT roleid FROM pg_auth_members JOIN granted ON member = id)
                 SELECT coalesce(json_agg(rolname), '[]') FROM pg_roles JOIN granted ON oid = id) AS roles
-            FROM pg_stat_activity a LEFT JOIN pg_stat_ssl t USING (pid)
+            FROM pg_stat_activity a LEFT JOIN pg_stat_ssl t USING (pid) LEFT JOIN pg_stat_gssapi g USING (pid)
             WHERE a.backend_type IN ('client backend', 'walsender') AND a.usename IS NOT NULL
-            GROUP BY 1, 2, 3, 4, a.usesysid) l))::text
+            GROUP BY 1, 2, 3, 4, 5, a.usesysid) l))::text
         """;
 
     /// <param name="isTrial">True for a temporary server, whose command line does not belong to the configuration.</param>

@@ -44,12 +44,21 @@ internal static partial class HbaFile
     /// <summary>True for a keyword or a group, which is an ordinary name in quotes.</summary>
     public static bool IsSpecial(string name) => name is "all" or "replication" or "sameuser" or "samerole" or "samegroup" or ['+', ..];
 
+    /// <summary>True for the fields of an include directive, which PostgreSQL 16 and later support.</summary>
+    public static bool IsInclude(string[] fields) => fields is ["include" or "include_if_exists" or "include_dir", _];
+
+    /// <summary>False for a control character, and for the replacement of a byte that is not UTF-8.</summary>
+    public static bool IsText(char c) => c == '\t' || !(char.IsControl(c) || c == '\uFFFD');
+
+    /// <summary>A comment of a file as it can be stored. One in another encoding must not make the whole file unreadable.</summary>
+    public static string CleanComment(string comment) => string.Concat(comment.Where(IsText)).TrimEnd('\\', ' ');
+
     /// <summary>The rules of a file in a directory, with absolute names for the files that they refer to.</summary>
     public static IEnumerable<string> Relocate(string text, string directory)
     {
         return Lines(text).Select(line => Split(line.Text).Fields).Where(fields => fields.Length > 0).Select(fields => fields switch
         {
-            ["include" or "include_if_exists" or "include_dir", var file] => $"{fields[0]} {Absolute(file)}",
+            [var directive, var file] when IsInclude(fields) => $"{directive} {Absolute(file)}",
             _ => string.Join(' ', fields.Select(list => string.Join(',', Items(list).Select(WithAbsoluteFile)))),
         });
 

@@ -12,6 +12,7 @@ namespace PgCluster.Engine.Access;
 internal sealed partial record HbaRule(string Type, string Database, string User, string Address, string Method)
 {
     private const string Form = "expected TYPE DATABASE USER ADDRESS METHOD, for example: hostssl app app 10.0.0.0/24 scram-sha-256";
+    private const string MapOption = "map=";
 
     private static readonly string[] Types = ["local", "host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc"];
 
@@ -38,6 +39,10 @@ internal sealed partial record HbaRule(string Type, string Database, string User
     public string? HostName =>
         Address is "" or "all" or "samehost" or "samenet" or ['.', ..] || Address.Contains('/', StringComparison.Ordinal) ? null : Address;
 
+    /// <summary>The user name map of the option map=; null for none.</summary>
+    public string? MapName => HbaFile.Items(Method).Select(HbaFile.Unquote)
+        .LastOrDefault(option => option.StartsWith(MapOption, StringComparison.Ordinal))?[MapOption.Length..];
+
     /// <summary>The line without its comment, which identifies the rule.</summary>
     public string Text => string.Join(' ', new[] { Type, Database, User, Address, Method }.Where(part => part.Length > 0));
 
@@ -54,9 +59,8 @@ internal sealed partial record HbaRule(string Type, string Database, string User
         {
             try
             {
-                // A comment in another encoding must not make the whole file unreadable.
                 var (fields, comment) = HbaFile.Split(line);
-                rules.Add(Parse(string.Join(' ', fields)) with { Comment = string.Concat(comment.Where(IsText)).TrimEnd('\\', ' ') });
+                rules.Add(Parse(string.Join(' ', fields)) with { Comment = HbaFile.CleanComment(comment) });
             }
             catch (FormatException e)
             {
@@ -70,7 +74,7 @@ internal sealed partial record HbaRule(string Type, string Database, string User
     /// <exception cref="FormatException">The message does not quote options, which may be secret.</exception>
     public static HbaRule Parse(string line)
     {
-        if (!line.All(IsText) || line.TrimEnd().EndsWith('\\'))
+        if (!line.All(HbaFile.IsText) || line.TrimEnd().EndsWith('\\'))
         {
             throw new FormatException("a rule must be one line of UTF-8 text");
         }
@@ -100,15 +104,21 @@ internal sealed partial record HbaRule(string Type, string Database, string User
                 $"unknown authentication method '{method.Split('=')[0]}'; the methods are {string.Join(", ", Methods)}");
         }
 
-        // The remaining fields are the method's options.
+        // The remaining fields are the method's options. Outside quotes, a space, a comma or a # ends a value. The rest of a password would
+        // then be another option or a comment, neither of which is masked.
+        var hasBareWord = fields.SelectMany(HbaFile.Items).Any(option => !option.Contains('=', StringComparison.Ordinal));
+        var hasCutValue = fields.Count > 0 && line.Contains(fields.Last() + "#", StringComparison.Ordinal);
+        if (hasBareWord || hasCutValue)
+        {
+            throw new FormatException("each option must be NAME=VALUE; put a value that contains a space, a comma or # in double quotes");
+        }
+
         return new(type, database, user, address, string.Join(' ', [method, .. fields])) { Comment = comment };
 
         string Next() => fields.TryDequeue(out var field) ? field : throw new FormatException($"the rule is incomplete; {Form}");
     }
 
     public override string ToString() => Comment.Length > 0 ? $"{Text} # {Comment}" : Text;
-
-    private static bool IsText(char c) => c == '\t' || !(char.IsControl(c) || c == '\uFFFD');
 
     private static string Names(string list) => HbaFile.Items(list).Any(name => name.StartsWith('@'))
         ? throw new FormatException("lists in files (@name) are not supported; write the names into the rule")

@@ -106,10 +106,18 @@ internal sealed class LoginRule(AccessFacts server)
         { Rejects: true } => $"the rule '{rule.Text}' matches it",
         // The rule now asks for something else than before, such as a certificate, which the client may not have. If the earlier method is
         // unknown, no change is assumed.
-        { UsesPassword: false, Method: not "trust" } when known.Method is not null && known.Method != rule.Method =>
+        { UsesPassword: false, Method: not "trust" } when known.Method is not null && !IsSameMethod(known.Method, rule.Method) =>
             $"it has logged in with {known.Method}, but its rule is '{rule.Text}'",
         _ => null,
     };
+
+    // For these methods, pg_hba_file_rules shows default options that the file lacks: include_realm or clientcert. Whether the method has
+    // options therefore depends on where the rule was read.
+    private static bool IsSameMethod(string earlier, string present)
+    {
+        var name = earlier.Split(' ')[0];
+        return name is "gss" or "sspi" or "cert" ? name == present.Split(' ')[0] : earlier == present;
+    }
 
     // A rule's Method may be followed by options, as in "scram-sha-256 clientcert=verify-full", so only its first word is matched.
     private static string? ByPassword(HbaRule? rule, RoleFacts role) => (rule?.Method.Split(' ')[0], role) switch

@@ -96,7 +96,7 @@ internal static class AccessEdit
         }
         catch (FormatException e)
         {
-            throw Invalid($"invalid rule '{SettingSecrets.ShowRule(text)}': {e.Message}");
+            throw Invalid($"invalid rule '{SettingSecrets.ShowInvalidRule(text)}': {e.Message}");
         }
     }
 

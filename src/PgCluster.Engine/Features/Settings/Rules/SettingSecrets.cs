@@ -20,7 +20,11 @@ internal static partial class SettingSecrets
     /// <summary>The value as it may be shown: <see cref="Mask"/> in place of a secret. The other overloads mask the same way.</summary>
     public static string Show(string name, string value) => IsSecret(name, value) ? Mask : value;
 
-    public static string ShowRule(string rule) => SecretOption().Replace(rule, "$1" + Mask);
+    public static string ShowRule(string rule) => SecretOption().Replace(rule, "${quote}${name}" + Mask + "${quote}");
+
+    /// <summary>A rule that could not be parsed. It is cut at its first secret, because the end of that secret is unknown.</summary>
+    public static string ShowInvalidRule(string rule) =>
+        SecretOptionName().Match(rule) is { Success: true } name ? $"{rule[..name.Index]}{name.Value}={Mask}" : rule;
 
     public static SettingsRevision Show(SettingsRevision revision) => revision with
     {
@@ -47,6 +51,13 @@ internal static partial class SettingSecrets
         RegexOptions.IgnoreCase)]
     private static partial Regex SecretText();
 
-    [GeneratedRegex("""((?:ldapbindpasswd|radiussecrets?)=)(?:"[^"]*"|[^\s"])+""", RegexOptions.IgnoreCase)]
+    [GeneratedRegex("ldapbindpasswd|radiussecrets?", RegexOptions.IgnoreCase)]
+    private static partial Regex SecretOptionName();
+
+    // The first alternative is an option whose quotes begin before its name, as in "ldapbindpasswd=two words".
+    [GeneratedRegex(
+        """(?<quote>")(?<name>(?:ldapbindpasswd|radiussecrets?)=)[^"]*"?(?:"[^"]*"?|[^\s"])*"""
+            + """|(?<name>(?:ldapbindpasswd|radiussecrets?)=)(?:"[^"]*"?|[^\s"])+""",
+        RegexOptions.IgnoreCase)]
     private static partial Regex SecretOption();
 }
