@@ -177,6 +177,7 @@
     <Table Type="SettingChange" GroupBy="Cluster" Wrap="true" Columns="Order:0, Node, Name, Action, Change" />
     <Table Type="SettingDifference" Wrap="true" Columns="Name, Node, Difference" />
     <Table Type="ClusterAccessRule" GroupBy="Cluster" Wrap="true" Columns="Position:0, Type, Database, User, Address, Method" />
+    <Table Type="ClusterUserMap" GroupBy="Cluster" Wrap="true" Columns="Map, SystemUser, DatabaseUser" />
     <Table Type="ScheduledOperation" GroupBy="Cluster" Wrap="true" Columns="Id, At, IsStarted, Description" />
     <Table Type="ClusterBackup" Wrap="true" Columns="Label, Type, Finished, Until, PG:0, MiB:0, StoredMiB:0" />
     <Table Type="RestorableRange" Wrap="true" Columns="PG:0, TL:0, IsCurrent, From, To, MissingSegment" />

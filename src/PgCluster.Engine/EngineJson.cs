@@ -83,6 +83,7 @@ namespace PgCluster.Engine;
 [JsonSerializable(typeof(IReadOnlyList<LostWrite>), TypeInfoPropertyName = "LostWrites")]
 [JsonSerializable(typeof(SettingsRecord))]
 [JsonSerializable(typeof(SettingsRevision))]
+[JsonSerializable(typeof(UserMaps))]
 [JsonSerializable(typeof(SettingsTrial))]
 [JsonSerializable(typeof(ServerLogins))]
 [JsonSerializable(typeof(PreflightCheck[]))]

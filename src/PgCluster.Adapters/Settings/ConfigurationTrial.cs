@@ -32,7 +32,8 @@ internal sealed partial class ConfigurationTrial(ServerInstance server, ManagedF
         try
         {
             var accessFile = files.Access is null ? null : await server.ReadConfiguredAsync("hba_file", cancellationToken);
-            if (new[] { server.MainConfigFile, accessFile }.OfType<string>().Select(Path.GetDirectoryName)
+            var mapFile = files.UserMaps is null ? null : await server.ReadConfiguredAsync("ident_file", cancellationToken);
+            if (new[] { server.MainConfigFile, accessFile, mapFile }.OfType<string>().Select(Path.GetDirectoryName)
                 .FirstOrDefault(directory => !PathAccess.CanWrite(directory!, server.Owner)) is { } closed)
             {
                 return new($"the PostgreSQL user cannot write to the directory {closed}");
@@ -92,6 +93,20 @@ internal sealed partial class ConfigurationTrial(ServerInstance server, ManagedF
             if (invalid?.Split(' ', 2) is [var line, var error])
             {
                 return new($"the rule '{rules[int.Parse(line, CultureInfo.InvariantCulture) - 1]}' is invalid: {error}");
+            }
+        }
+
+        if (files.UserMaps is { Lines: var maps })
+        {
+            if (await UserMapQuery.FindInvalidPatternAsync(connection, maps, cancellationToken) is { } invalid)
+            {
+                return new(invalid);
+            }
+
+            scratch.WriteMapFile(maps);
+            if (await UserMapQuery.FindFileErrorAsync(connection, maps, cancellationToken) is { } error)
+            {
+                return new($"the user name maps are invalid: {error}");
             }
         }
 

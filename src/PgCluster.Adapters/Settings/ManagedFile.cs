@@ -79,11 +79,11 @@ internal sealed partial class ManagedFile
         DurableFile.Write(Path, content, mode & ~UnixFileMode.OtherRead, _owner);
     }
 
-    /// <summary>Puts the administrator's last file back.</summary>
+    /// <summary>Puts the administrator's last file back. There is no copy of a file that was empty.</summary>
     internal void RestoreCopy()
     {
         using var rights = FileSystemIdentity.Of(_owner);
-        Replace(File.ReadAllBytes(Copy), mayHoldSecrets: false);
+        Replace(HasCopy ? File.ReadAllBytes(Copy) : [], mayHoldSecrets: false);
     }
 
     private static string Checksum(string body) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(body)))[..16];

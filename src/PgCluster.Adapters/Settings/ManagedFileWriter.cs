@@ -4,11 +4,12 @@ using PgCluster.Engine.Features.Settings;
 
 namespace PgCluster.Adapters.Settings;
 
-/// <summary>Writes pgcluster.conf next to postgresql.conf, the line that includes it, and pg_hba.conf.</summary>
+/// <summary>Writes pgcluster.conf next to postgresql.conf, the line that includes it, pg_hba.conf and pg_ident.conf.</summary>
 internal sealed class ManagedFileWriter(ServerInstance server)
 {
     private volatile ManagedFiles? _desired;
     private string? _accessFile;
+    private string? _mapFile;
 
     internal ManagedFiles? Desired { get => _desired; set => _desired = value; }
 
@@ -56,9 +57,28 @@ internal sealed class ManagedFileWriter(ServerInstance server)
         }
 
         // postgres -C cannot report hba_file while the files have an error. The writes so far are still returned, and may correct it.
-        if ((_accessFile ??= await server.ReadConfiguredAsync("hba_file", cancellationToken)) is not { } accessFile)
+        _accessFile ??= await server.ReadConfiguredAsync("hba_file", cancellationToken);
+        _mapFile ??= await server.ReadConfiguredAsync("ident_file", cancellationToken);
+        if (_accessFile is not { } accessFile || _mapFile is not { } mapFile)
         {
             return (status with { Error = "the PostgreSQL configuration files contain an error; run Test-PgCluster" }, writes);
+        }
+
+        // The maps are written before the rules that may need them.
+        if (desired.UserMaps is { } maps)
+        {
+            var file = Read(mapFile);
+            var text = ManagedText.UserMaps(maps.Lines);
+            if (!file.WasWrittenWith(maps.Revision, text))
+            {
+                writes.Add(() => file.Write(maps.Revision, text));
+            }
+
+            status = WithEdits(status, file) with { MapFile = file.Path };
+        }
+        else if (FindWithdrawnMaps(mapFile, desired) is { } withdrawn)
+        {
+            writes.Add(withdrawn.RestoreCopy);
         }
 
         var access = Read(accessFile);
@@ -72,7 +92,7 @@ internal sealed class ManagedFileWriter(ServerInstance server)
             writes.Add(access.RestoreCopy);
         }
 
-        return (status with { EditedFiles = [.. status.EditedFiles, .. access.IsEdited ? new[] { access.Path } : []] }, writes);
+        return (WithEdits(status, access), writes);
     }
 
     /// <summary>Writes twice at most: pg_hba.conf can be located only after an invalid pgcluster.conf has been replaced.</summary>
@@ -103,6 +123,32 @@ internal sealed class ManagedFileWriter(ServerInstance server)
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
         {
             PostgresLog.SettingsNotWritten(server.Logger, server.Options.NodeName, e.Message);
+        }
+    }
+
+    private static SettingsStatus WithEdits(SettingsStatus status, ManagedFile file) =>
+        file.IsEdited ? status with { EditedFiles = [.. status.EditedFiles, file.Path] } : status;
+
+    /// <summary>
+    /// The node's pg_ident.conf if a rollout has written it that was then withdrawn; otherwise null. Any other file stays, even if an agent
+    /// wrote it. It may come from a backup, or etcd may have lost the maps, and logins still depend on them.
+    /// </summary>
+    private ManagedFile? FindWithdrawnMaps(string path, ManagedFiles desired)
+    {
+        if (desired.Revision >= desired.LastNumber)
+        {
+            return null;
+        }
+
+        try
+        {
+            var file = Read(path);
+            return file.Revision > desired.Revision && file.Revision <= desired.LastNumber ? file : null;
+        }
+        catch (UnauthorizedAccessException)
+        {
+            // The agent can read every file that it has written.
+            return null;
         }
     }
 

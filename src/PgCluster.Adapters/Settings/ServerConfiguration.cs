@@ -7,7 +7,7 @@ using PgCluster.Engine.Replication;
 
 namespace PgCluster.Adapters.Settings;
 
-/// <summary>The cluster's settings and pg_hba.conf rules on the local server.</summary>
+/// <summary>The cluster's settings, pg_hba.conf rules and user name maps on the local server.</summary>
 internal sealed class ServerConfiguration(
     ServerInstance server, PostmasterTracker tracker, ServerSettings settings, ManagedFileWriter writer, LoginReader logins)
     : IServerConfiguration
@@ -47,6 +47,8 @@ internal sealed class ServerConfiguration(
             await using (var connection = await sql.OpenAsync(limit.Token))
             {
                 configuration = await ConfigurationQuery.ReadAsync(connection, limit.Token);
+                var maps = await ReadMapsAsync(connection, configuration.Settings["ident_file"].Value, limit.Token);
+                configuration = configuration with { MapFile = maps };
             }
 
             var (errors, _) = await ConfigurationCheck.RunAsync(
@@ -83,6 +85,17 @@ internal sealed class ServerConfiguration(
         var (needed, configured) = await settings.ReadLimitsAsync(cancellationToken);
         var arguments = DurableFile.ReadOrEmpty(server.InData("postmaster.opts"), server.Owner);
         return new(needed, configured, StandbyLimits.Names.Any(name => arguments.Contains($"\"--{name}=", StringComparison.Ordinal)));
+    }
+
+    private async Task<UserMapFile> ReadMapsAsync(NpgsqlConnection connection, string path, CancellationToken cancellationToken)
+    {
+        var file = new UserMapReader(server.Major, server.Owner, server.Time).Read(path);
+        if (file.Lines is not [_, ..] lines)
+        {
+            return file;
+        }
+
+        return file with { Error = await UserMapQuery.FindFileErrorAsync(connection, lines, cancellationToken) };
     }
 
     private static IEnumerable<string> HostsIn(string accessFile)

@@ -22,13 +22,12 @@ internal sealed class ServerRelease(ServerInstance server, PostmasterTracker tra
     {
         try
         {
-            var accessFile = await server.ReadConfiguredAsync("hba_file", cancellationToken)
-                ?? throw server.Unavailable("cannot be released: its configuration files contain an error");
+            string[] files = [await LocateAsync("hba_file", cancellationToken), await LocateAsync("ident_file", cancellationToken)];
             using var gate = await server.EnterGateAsync(cancellationToken);
             MoveSettings_NeedsGate(await settings.ReadAsync(cancellationToken));
-            if (Read(accessFile) is { Revision: not null } access)
+            foreach (var file in files.Select(Read).Where(file => file.Revision is not null))
             {
-                access.Release(Encoding.UTF8.GetBytes(ManagedText.Unmarked(access.Body)));
+                file.Release(Encoding.UTF8.GetBytes(ManagedText.Unmarked(file.Body)));
             }
 
             Array.ForEach(Notes, name => DurableFile.Delete(server.InData(name)));
@@ -66,6 +65,10 @@ internal sealed class ServerRelease(ServerInstance server, PostmasterTracker tra
 
         DurableFile.Delete(managed.Path);
     }
+
+    private async Task<string> LocateAsync(string setting, CancellationToken cancellationToken) =>
+        await server.ReadConfiguredAsync(setting, cancellationToken)
+            ?? throw server.Unavailable("cannot be released: its configuration files contain an error");
 
     private ManagedFile Read(string path) => new(path, server.Owner, server.Time);
 }

@@ -27,6 +27,8 @@ internal sealed class TrialServer(ServerInstance server) : IAsyncDisposable
 
     internal void WriteAccessFile(IEnumerable<string> rules) => _temporary.WriteAccessFile(rules);
 
+    internal void WriteMapFile(IEnumerable<string> lines) => _temporary.WriteMapFile(lines);
+
     /// <summary>A setting as the server would start with it.</summary>
     /// <exception cref="TrialServerException">The configuration has an error.</exception>
     internal async Task<string> ReadAsync(string name, CancellationToken cancellationToken)

@@ -5,7 +5,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;
 
-/// <summary>The PostgreSQL settings and pg_hba.conf rules of the whole cluster.</summary>
+/// <summary>The PostgreSQL settings, pg_hba.conf rules and user name maps of the whole cluster.</summary>
 internal sealed class SettingsClient(ClusterConnection connection, MemberSnapshots snapshots, IClusterStore store)
 {
     /// <summary>Plans a change of settings or pg_hba.conf rules. Nothing changes until the operation runs.</summary>
@@ -49,6 +49,21 @@ internal sealed class SettingsClient(ClusterConnection connection, MemberSnapsho
         return [.. SettingsListing.Rules(stored ?? await ImportAccessAsync(cluster, cancellationToken), cluster.Config)];
     }
 
+    /// <summary>The managed lines of pg_ident.conf, or those that the first change would import from the primary.</summary>
+    public async Task<IReadOnlyList<ClusterUserMap>> GetUserMapsAsync(CancellationToken cancellationToken)
+    {
+        var cluster = await SettingsScopeAsync(cancellationToken);
+        var entry = await store.GetAsync(StoreKeys.Settings, cancellationToken);
+        var maps = SettingsRecord.Read(entry, await store.GetAsync(StoreKeys.UserMaps, cancellationToken))?.Current.UserMaps;
+        if (maps is null)
+        {
+            var (leader, server) = await ReadLeaderAsync(cluster, "pg_ident.conf", cancellationToken);
+            maps = UserMapEdit.Import(leader, server);
+        }
+
+        return [.. SettingsListing.UserMaps(maps, cluster.Config.Name)];
+    }
+
     /// <summary>
     /// The text of a settings file, with secrets masked. A part that is not managed yet is exported as it would be imported.
     /// </summary>
@@ -72,6 +87,7 @@ internal sealed class SettingsClient(ClusterConnection connection, MemberSnapsho
             {
                 Settings = survey.ManagedOrImported,
                 Access = survey.Record.Current.Access ?? await ImportAccessAsync(cluster, cancellationToken),
+                UserMaps = survey.Record.Current.UserMaps ?? await ImportUsedMapsAsync(survey, cancellationToken),
             };
         }
     }
@@ -91,10 +107,7 @@ internal sealed class SettingsClient(ClusterConnection connection, MemberSnapsho
             };
         }
 
-        var leader = (await store.GetLeaderAsync(cancellationToken))?.Node;
-
-        // The reference is the leader if it has responded, and otherwise any node that has.
-        var reference = survey.Servers.Keys.OrderBy(node => node != leader).FirstOrDefault() ?? throw survey.Unread.Values.First();
+        var reference = await FindReferenceAsync(survey, cancellationToken) ?? throw survey.Unread.Values.First();
         var file = fileText is null ? null : SettingsProposal.Of(new() { FileText = fileText }, survey, cluster.Config, reference);
         return [.. file is null ? [] : SettingsDrift.OfFile(file, survey), .. SettingsDrift.OfNodes(survey, cluster.Config)];
     }
@@ -115,11 +128,41 @@ internal sealed class SettingsClient(ClusterConnection connection, MemberSnapsho
 
     private async Task<AccessRules> ImportAccessAsync(ClusterScope cluster, CancellationToken cancellationToken)
     {
+        var (leader, server) = await ReadLeaderAsync(cluster, "pg_hba.conf", cancellationToken);
+        return AccessEdit.Import(leader, server, cluster.Config);
+    }
+
+    /// <summary>
+    /// The maps for an export while the cluster manages none; null if the reference has no lines. The import of that file then leaves
+    /// pg_ident.conf alone, and version 0.4.0 can read it.
+    /// </summary>
+    private async Task<UserMaps?> ImportUsedMapsAsync(SettingsSurvey survey, CancellationToken cancellationToken)
+    {
+        if (await FindReferenceAsync(survey, cancellationToken) is not { } node)
+        {
+            return null;
+        }
+
+        var server = survey.Servers[node];
+        return server.MapFile is null or { Lines: [] } ? null : UserMapEdit.Import(node, server);
+    }
+
+    /// <summary>The leader if it has responded, and otherwise any node that has; null if none has.</summary>
+    private async Task<string?> FindReferenceAsync(SettingsSurvey survey, CancellationToken cancellationToken)
+    {
+        var leader = (await store.GetLeaderAsync(cancellationToken))?.Node;
+        return survey.Servers.Keys.OrderBy(node => node != leader).FirstOrDefault();
+    }
+
+    /// <param name="file">The file that the caller needs, for the error.</param>
+    private async Task<(string Node, NodeConfiguration Server)> ReadLeaderAsync(
+        ClusterScope cluster, string file, CancellationToken cancellationToken)
+    {
         var leader = (await store.GetLeaderAsync(cancellationToken))?.Node
-            ?? throw new PgClusterException(Reason.NoPrimary, "cannot read pg_hba.conf of the primary: the cluster has no leader");
+            ?? throw new PgClusterException(Reason.NoPrimary, $"cannot read {file} of the primary: the cluster has no leader");
         var (servers, errors) = await SettingsSurvey.AskAsync(
             cluster, [leader], NodeInspection.StepTimeout, (agent, ct) => agent.ReadAsync(ct), cancellationToken);
-        return AccessEdit.Import(leader, servers.GetValueOrDefault(leader) ?? throw errors[leader], cluster.Config);
+        return (leader, servers.GetValueOrDefault(leader) ?? throw errors[leader]);
     }
 
     private async Task<ClusterScope> SettingsScopeAsync(CancellationToken cancellationToken)

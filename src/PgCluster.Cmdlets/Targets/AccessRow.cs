@@ -11,6 +11,7 @@ internal sealed record AccessRow(string Line)
     private const string AddressColumn = nameof(ClusterAccessRule.Address);
 
     private static readonly string[] Fields = ["Type", "Database", "User", AddressColumn, "Method"];
+    private static readonly string[] MapFields = ["Map", "SystemUser", "DatabaseUser"];
     private static readonly string[] Columns = [.. typeof(ClusterAccessRule).GetProperties().Select(property => property.Name)];
 
     /// <summary>Null if the column is missing, or is empty as for a generated rule.</summary>
@@ -29,6 +30,24 @@ internal sealed record AccessRow(string Line)
 
     /// <summary>True if the row belongs to another cluster than the one that is changed.</summary>
     public bool IsCopy { get; init; }
+
+    /// <summary>True if <see cref="Line"/> is a line of pg_ident.conf instead.</summary>
+    public bool IsUserMap { get; init; }
+
+    public static bool HasUserMap(PSObject row) => row.Properties[nameof(ClusterUserMap.SystemUser)] is not null;
+
+    /// <summary>Call it on the pipeline thread.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
+    public static AccessRow ReadUserMap(PSObject row)
+    {
+        var line = string.Join(' ', MapFields.Select(column => Cell(row, column)));
+        if (Array.Find(MapFields, column => Cell(row, column).Length == 0) is { } missing)
+        {
+            throw Invalid($"the row '{line}' has no {missing}; complete it, or remove it");
+        }
+
+        return new(line) { IsUserMap = true };
+    }
 
     /// <summary>False for an object that has neither a Rule nor the columns of one.</summary>
     public static bool IsRule(PSObject row) =>

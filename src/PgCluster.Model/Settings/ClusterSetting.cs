@@ -67,9 +67,9 @@ public enum SettingSource
     CommandLine,
 }
 
-/// <summary>The planned change of one setting, or of one pg_hba.conf rule, on one node. Secret values are masked.</summary>
+/// <summary>The planned change of one setting, pg_hba.conf rule or pg_ident.conf line on one node. Secret values are masked.</summary>
 /// <param name="Node">The node's name.</param>
-/// <param name="Name">The setting's name, or pg_hba for a rule.</param>
+/// <param name="Name">The setting's name, pg_hba for a rule, or pg_ident for a line of a user name map.</param>
 /// <param name="OldValue">The value in force; empty for an added rule.</param>
 /// <param name="NewValue">The value after the change; empty for a removed rule.</param>
 /// <param name="Action">What the node needs to use the new value.</param>
@@ -99,7 +99,7 @@ public enum SettingAction
 }
 
 /// <summary>A difference between a settings file, the cluster's stored settings and its nodes. Secret values are masked.</summary>
-/// <param name="Name">The setting's name, or pg_hba; empty when the difference concerns the whole node.</param>
+/// <param name="Name">The setting's name, pg_hba or pg_ident; empty when the difference concerns the whole node.</param>
 /// <param name="Node">The node's name; empty for the whole cluster.</param>
 /// <param name="Expected">The expected value; empty for none.</param>
 /// <param name="Actual">The actual value; empty for none.</param>

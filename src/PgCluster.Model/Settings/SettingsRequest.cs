@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>A change to the PostgreSQL settings or the pg_hba.conf rules of a cluster.</summary>
+/// <summary>A change to the PostgreSQL settings, the pg_hba.conf rules or the user name maps of a cluster.</summary>
 public sealed record SettingsRequest
 {
     /// <summary>The new values by setting name. A null value resets the setting.</summary>
@@ -32,6 +32,12 @@ public sealed record SettingsRequest
 
     /// <summary>The rules that replace all managed pg_hba.conf rules.</summary>
     public IReadOnlyList<string>? Rules { get; init; }
+
+    /// <summary>The lines to add to pg_ident.conf.</summary>
+    public IReadOnlyList<string>? AddUserMaps { get; init; }
+
+    /// <summary>The lines to remove from pg_ident.conf.</summary>
+    public IReadOnlyList<string>? RemoveUserMaps { get; init; }
 
     /// <summary>True to leave settings that require a restart pending.</summary>
     public bool NoRestart { get; init; }

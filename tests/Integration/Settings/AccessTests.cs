@@ -1,4 +1,6 @@
 using Npgsql;
+using PgCluster.Engine.Features.Settings;
+using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Labs;
 using static PgCluster.Tests.Integration.Settings.SettingsLab;
 
@@ -67,6 +69,68 @@ public sealed class AccessTests(SettingsLab lab)
     }
 
     [Fact]
+    public async Task A_user_name_map_admits_a_peer_login_on_every_node_beside_rules_for_LDAP_and_Kerberos()
+    {
+        string[] rules =
+        [
+            "local postgres app peer map=os",
+            "host all +staff 127.20.0.0/16 ldap ldapserver=127.0.0.1 ldapbasedn=\"dc=example,dc=com\" ldapbindpasswd=\"hush #1\"",
+            "host all +staff 127.30.0.0/16 gss include_realm=0 map=os",
+        ];
+        await lab.WaitUntilSoundAsync();
+        Assert.Contains(
+            "invalid regular expression", await lab.RefusalAsync(new() { AddUserMaps = [@"os /^(.*$ \1"] }), StringComparison.Ordinal);
+
+        var change = await lab.ApplyAsync(new() { AddUserMaps = [$"os /^{Environment.UserName}$ app"], AddRules = rules });
+
+        foreach (var node in lab.Names)
+        {
+            await LogInAsPeerAsync(node);
+        }
+
+        var export = await lab.Cluster.Settings.ExportAsync(null, ClusterLab.Token);
+        var checks = await lab.Cluster.CheckAsync(ClusterLab.Token);
+        Assert.Contains("[pg_ident]\nos /^", export, StringComparison.Ordinal);
+        Assert.DoesNotContain(checks, check => check.Status == CheckStatus.Failed);
+        var shown = export + string.Concat(change.Plan.Checks.Concat(checks).Select(c => c.Evidence)) + string.Concat(change.Details);
+        Assert.DoesNotContain("hush", shown, StringComparison.Ordinal);
+        Assert.Empty(await lab.Cluster.Settings.CompareAsync(export, ClusterLab.Token));
+
+        // Version 0.4.0 rewrites the record without the maps. A standby that loses its file afterwards still gets them.
+        var record = SettingsRecord.Read(await lab.Store.GetAsync(StoreKeys.Settings, ClusterLab.Token))!;
+        await lab.Store.CommitAsync([], [(record with { Current = record.Current with { UserMaps = null } }).Put()], ClusterLab.Token);
+        var standby = lab.Names.Except([await lab.PrimaryAsync()]).First();
+        File.Delete(lab.FileOf(standby, "pg_ident.conf"));
+        await Fixtures.Poll.UntilAsync("the file is back", () => Task.FromResult(File.Exists(lab.FileOf(standby, "pg_ident.conf"))));
+
+        var lines = (await lab.Cluster.Settings.GetUserMapsAsync(ClusterLab.Token)).Select(line => line.ToString()).ToArray();
+        var removal = await lab.ApplyAsync(new() { RemoveUserMaps = lines });
+        Assert.Contains(removal.Plan.Checks, check => check is { Name: "AccessSessions", Status: CheckStatus.Warning });
+        var refused = await Assert.ThrowsAsync<PostgresException>(() => LogInAsPeerAsync(standby));
+        Assert.Equal(PostgresErrorCodes.InvalidAuthorizationSpecification, refused.SqlState);
+        await lab.ApplyAsync(new() { RemoveRules = rules });
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_reinitialized_standby_has_the_user_name_maps_when_it_becomes_the_primary()
+    {
+        string[] rules = ["local postgres app peer map=os"], lines = [$"os {Environment.UserName} app"];
+        await lab.WaitUntilSoundAsync();
+        await lab.ApplyAsync(new() { AddUserMaps = lines, AddRules = rules });
+        var standby = lab.Names.Except([await lab.PrimaryAsync()]).First();
+
+        var repair = await lab.Cluster.PrepareAsync(new RepairRequest { Node = standby, Method = RepairMethod.Clone }, ClusterLab.Token);
+        Assert.Equal(OperationOutcome.Succeeded, (await repair.RunAsync(null, ClusterLab.Token)).Outcome);
+        await lab.WaitUntilSoundAsync();
+        await lab.FailOverAsync(new() { Target = standby });
+
+        await LogInAsPeerAsync(standby);
+        await lab.WaitUntilSoundAsync();
+        await lab.ApplyAsync(new() { RemoveUserMaps = lines, RemoveRules = rules });
+    }
+
+    [Fact]
     public async Task The_rule_that_requires_TLS_is_refused_while_the_poolers_connect_without_it()
     {
         await lab.WaitUntilSoundAsync();
@@ -120,5 +184,16 @@ public sealed class AccessTests(SettingsLab lab)
         await lab.WaitUntilSoundAsync();
 
         Assert.Contains(cause, await lab.RefusalAsync(new() { AddRules = [rule], Position = 1 }), StringComparison.Ordinal);
+    }
+
+    private async Task LogInAsPeerAsync(string node)
+    {
+        var login = new NpgsqlConnectionStringBuilder
+        {
+            Host = await lab.AskAsync(node, "SHOW unix_socket_directories"), Port = lab.PortOf(node), Username = "app",
+            Database = "postgres", Pooling = false,
+        };
+        await using var connection = new NpgsqlConnection(login.ConnectionString);
+        await connection.OpenAsync(ClusterLab.Token);
     }
 }

@@ -39,6 +39,22 @@ public sealed class ImportTests(SettingsLab lab) : IClassFixture<SettingsLab>
     }
 
     [Fact]
+    public async Task The_first_change_of_the_user_name_maps_imports_the_lines_of_the_primary()
+    {
+        var primary = await lab.PrimaryAsync();
+        var standby = lab.Names.First(node => node != primary);
+        await File.AppendAllTextAsync(lab.FileOf(primary, "pg_ident.conf"), "cert \"Ann Lee\" app\r\n", Token);
+        await File.AppendAllTextAsync(lab.FileOf(standby, "pg_ident.conf"), "os only_here app\n", Token);
+
+        var change = await lab.ApplyAsync(new() { AddUserMaps = ["os bob app"] });
+
+        var written = await File.ReadAllTextAsync(lab.FileOf(standby, "pg_ident.conf"), Token);
+        Assert.EndsWith("\ncert \"Ann Lee\" app\nos bob app\n", written, StringComparison.Ordinal);
+        Assert.Contains("only_here", change.Plan.Checks.Single(c => c.Name == "UserMaps").Evidence, StringComparison.Ordinal);
+        Assert.True(File.Exists(lab.FileOf(standby, "pg_ident.conf.before-pgcluster")));
+    }
+
+    [Fact]
     public async Task An_earlier_revision_is_refused_only_if_its_secret_has_changed()
     {
         await lab.ApplyAsync(SettingsLab.Set(("recovery_end_command", "TOKEN=x true")));

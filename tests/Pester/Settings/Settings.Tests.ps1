@@ -113,6 +113,13 @@ Describe 'Settings' -Tag Cluster {
         (Get-PgClusterAccess).Address | Should -Not -Contain 10.1.2.3/32
     }
 
+    It 'have user name maps that can be added, listed and piped to their removal' {
+        (Add-PgClusterAccess -UserMap 'krb /^(.*)@EXAMPLE\.COM$ \1', 'cert "Ann Lee" app').Outcome | Should -Be Succeeded
+        (Get-PgClusterAccess -UserMap).SystemUser | Should -Be '/^(.*)@EXAMPLE\.COM$', '"Ann Lee"'
+        (Get-PgClusterAccess -UserMap | Where-Object Map -EQ cert | Remove-PgClusterAccess).Outcome | Should -Be Succeeded
+        (& $program access --user-map --json --config-file $playground.ConfigFile | ConvertFrom-Json).map | Should -Be krb
+    }
+
     It 'are the same on the command line' {
         $PSNativeCommandUseErrorActionPreference = $false
         $cluster = '--config-file', $playground.ConfigFile

@@ -94,6 +94,8 @@ internal sealed class TemporaryServer : IAsyncDisposable
 
     public void WriteAccessFile(IEnumerable<string> rules) => Write(AccessFile, string.Join('\n', rules) + "\n");
 
+    public void WriteMapFile(IEnumerable<string> lines) => Write(IdentFile, string.Join('\n', lines) + "\n");
+
     public void Write(string path, string text) => DurableFile.Replace(path, text, ServerInstance.PrivateFile, _server.Owner, flush: false);
 
     /// <param name="rules">The lines of pg_hba.conf for TCP connections.</param>

@@ -26,6 +26,7 @@ namespace PgCluster.Agent.Commands;
 [JsonSerializable(typeof(IReadOnlyList<ClusterSetting>), TypeInfoPropertyName = "Settings")]
 [JsonSerializable(typeof(IReadOnlyList<SettingDifference>), TypeInfoPropertyName = "SettingDifferences")]
 [JsonSerializable(typeof(IReadOnlyList<ClusterAccessRule>), TypeInfoPropertyName = "AccessRules")]
+[JsonSerializable(typeof(IReadOnlyList<ClusterUserMap>), TypeInfoPropertyName = "UserMaps")]
 [JsonSerializable(typeof(IReadOnlyList<ClusterBackup>), TypeInfoPropertyName = "Backups")]
 [JsonSerializable(typeof(IReadOnlyList<RestorableRange>), TypeInfoPropertyName = "RestorableRanges")]
 [JsonSerializable(typeof(IReadOnlyList<string>), TypeInfoPropertyName = "Texts")]

@@ -4,10 +4,11 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>The base of the cmdlets that change pg_hba.conf rules. All piped rules of a cluster share one rollout.</summary>
+/// <summary>The base of the cmdlets that change access rules and user name maps. All piped rows of a cluster share one rollout.</summary>
 public abstract class AccessCmdlet : SettingsCmdlet
 {
     private protected const string Lines = "Lines";
+    private protected const string Maps = "UserMaps";
 
     // _current has the rules of the current record, which PrepareProcess reads on the pipeline thread. _rows collects those of all records
     // for EndAsync.
@@ -24,10 +25,25 @@ public abstract class AccessCmdlet : SettingsCmdlet
 
     private protected abstract string[] Rules { get; }
 
+    /// <summary>The lines of the parameter UserMap; null for a cmdlet that changes no maps.</summary>
+    private protected virtual string[]? UserMaps => null;
+
     /// <inheritdoc/>
     protected override void PrepareProcess()
     {
         base.PrepareProcess();
+        if (UserMaps is [_, ..] lines)
+        {
+            _current = [.. lines.Select(line => new AccessRow(line) { IsUserMap = true })];
+            return;
+        }
+
+        if (UserMaps is not null && InputObject is { } map && AccessRow.HasUserMap(map))
+        {
+            _current = [AccessRow.ReadUserMap(map)];
+            return;
+        }
+
         if (InputObject is { } row && !AccessRow.IsRule(row))
         {
             throw new PgClusterException(
@@ -58,11 +74,19 @@ public abstract class AccessCmdlet : SettingsCmdlet
     protected override Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
         _rows.RunAsync(pipeline, async (cluster, rows) =>
         {
-            var selected = await SelectAsync(cluster, rows, pipeline, cancellationToken);
-            await ChangeAsync(cluster, Request([.. selected.Select(row => row.Line).Distinct()]), pipeline, cancellationToken);
+            string[]? rules = null;
+            if (rows.FindAll(row => !row.IsUserMap) is [_, ..] ruleRows)
+            {
+                var selected = await SelectAsync(cluster, ruleRows, pipeline, cancellationToken);
+                rules = [.. selected.Select(row => row.Line).Distinct()];
+            }
+
+            string[] maps = [.. rows.Where(row => row.IsUserMap).Select(row => row.Line).Distinct()];
+            await ChangeAsync(cluster, Request(rules, maps is [] ? null : maps), pipeline, cancellationToken);
         });
 
-    private protected abstract SettingsRequest Request(IReadOnlyList<string> rules);
+    /// <summary>Each list is null if the input has no such lines.</summary>
+    private protected abstract SettingsRequest Request(IReadOnlyList<string>? rules, IReadOnlyList<string>? maps);
 
     /// <summary>
     /// Returns the rows of one cluster that belong in the request. Rows from a file, or without the column Rule, may include the rules that

@@ -4,7 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>Adds pg_hba.conf rules on all nodes.</summary>
+/// <summary>Adds pg_hba.conf rules or user name maps on all nodes.</summary>
 [Cmdlet(VerbsCommon.Add, "PgClusterAccess", SupportsShouldProcess = true, DefaultParameterSetName = Lines)]
 [OutputType(typeof(OperationReport), typeof(SettingChange))]
 public sealed class AddPgClusterAccessCommand : AccessCmdlet
@@ -15,6 +15,11 @@ public sealed class AddPgClusterAccessCommand : AccessCmdlet
     [RuleFromObject]
     public string[] Rule { get; set; } = [];
 
+    /// <summary>The lines to add to pg_ident.conf, such as <c>krb /^(.*)@EXAMPLE\.COM$ \1</c>.</summary>
+    [Parameter(Mandatory = true, ParameterSetName = Maps)]
+    [ValidateNotNullOrEmpty]
+    public string[] UserMap { get; set; } = [];
+
     /// <summary>The position among the managed rules. By default, a rule is inserted before the first rule that would hide it.</summary>
     [Parameter]
     [ValidateRange(1, int.MaxValue)]
@@ -23,10 +28,14 @@ public sealed class AddPgClusterAccessCommand : AccessCmdlet
 
     private protected override string[] Rules => Rule;
 
-    // A row with the column Method is a complete rule, as Get-PgClusterAccess returns it, and may be copied to another cluster.
-    private protected override bool CopiesInput => InputObject?.Properties["Method"] is not null;
+    private protected override string[] UserMaps => UserMap;
 
-    private protected override SettingsRequest Request(IReadOnlyList<string> rules) => new() { AddRules = rules, Position = Position };
+    // A complete rule or line of a map, as Get-PgClusterAccess returns it, may be copied to another cluster.
+    private protected override bool CopiesInput =>
+        InputObject is { } row && (row.Properties["Method"] is not null || AccessRow.HasUserMap(row));
+
+    private protected override SettingsRequest Request(IReadOnlyList<string>? rules, IReadOnlyList<string>? maps) =>
+        new() { AddRules = rules, AddUserMaps = maps, Position = Position };
 
     private protected override async Task<List<AccessRow>> SelectAsync(
         ClusterConnection cluster, List<AccessRow> rows, CmdletPipeline pipeline, CancellationToken cancellationToken)

@@ -4,7 +4,7 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary>Removes pg_hba.conf rules on all nodes.</summary>
+/// <summary>Removes pg_hba.conf rules or user name maps on all nodes.</summary>
 [Cmdlet(VerbsCommon.Remove, "PgClusterAccess", SupportsShouldProcess = true, DefaultParameterSetName = Lines)]
 [OutputType(typeof(OperationReport), typeof(SettingChange))]
 public sealed class RemovePgClusterAccessCommand : AccessCmdlet
@@ -15,9 +15,17 @@ public sealed class RemovePgClusterAccessCommand : AccessCmdlet
     [NameFromObject("rule")]
     public string[] Rule { get; set; } = [];
 
+    /// <summary>The lines to remove from pg_ident.conf. The output of <c>Get-PgClusterAccess -UserMap</c> can also be piped in.</summary>
+    [Parameter(Mandatory = true, ParameterSetName = Maps)]
+    [ValidateNotNullOrEmpty]
+    public string[] UserMap { get; set; } = [];
+
     private protected override string[] Rules => Rule;
 
-    private protected override SettingsRequest Request(IReadOnlyList<string> rules) => new() { RemoveRules = rules };
+    private protected override string[] UserMaps => UserMap;
+
+    private protected override SettingsRequest Request(IReadOnlyList<string>? rules, IReadOnlyList<string>? maps) =>
+        new() { RemoveRules = rules, RemoveUserMaps = maps };
 
     /// <summary>Keeps every row. The operation then refuses to remove a generated rule, instead of skipping it silently.</summary>
     private protected override Task<List<AccessRow>> SelectAsync(

@@ -20,7 +20,8 @@ public sealed class SetPgClusterAccessCommand : AccessCmdlet
     // A row with the column Method is a complete rule, as Get-PgClusterAccess returns it, and may be copied to another cluster.
     private protected override bool CopiesInput => InputObject?.Properties["Method"] is not null;
 
-    private protected override SettingsRequest Request(IReadOnlyList<string> rules) => new() { Rules = rules };
+    private protected override SettingsRequest Request(IReadOnlyList<string>? rules, IReadOnlyList<string>? maps) =>
+        new() { Rules = rules };
 
     private protected override async Task<List<AccessRow>> SelectAsync(
         ClusterConnection cluster, List<AccessRow> rows, CmdletPipeline pipeline, CancellationToken cancellationToken)

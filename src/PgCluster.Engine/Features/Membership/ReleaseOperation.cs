@@ -17,7 +17,7 @@ internal sealed class ReleaseOperation(ClusterScope cluster, ReleaseRequest requ
     [
         StoreKeys.Cluster, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.StandbyLease, StoreKeys.Synchronous,
         StoreKeys.Operation, StoreKeys.Roles, StoreKeys.Settings, StoreKeys.Suspended, StoreKeys.Restore, StoreKeys.Inherited,
-        StoreKeys.Silences, StoreKeys.AddressSilences, StoreKeys.AbandonedTimeline,
+        StoreKeys.Silences, StoreKeys.AddressSilences, StoreKeys.AbandonedTimeline, StoreKeys.UserMaps,
     ];
 
     private ClusterState? _state;
@@ -86,7 +86,8 @@ internal sealed class ReleaseOperation(ClusterScope cluster, ReleaseRequest requ
         if (SettingsRecord.Read(_state![StoreKeys.Settings]) is { Current.Number: > 1 })
         {
             yield return new("Settings", CheckStatus.Warning, "the cluster's settings have been changed since they were imported",
-                "copy the changes to the next manager, which rewrites postgresql.conf and pg_hba.conf; see Export-PgClusterSetting");
+                "copy the changes to the next manager, which rewrites postgresql.conf, pg_hba.conf and pg_ident.conf; "
+                    + "see Export-PgClusterSetting");
         }
     }
 

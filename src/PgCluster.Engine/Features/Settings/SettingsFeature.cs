@@ -3,7 +3,7 @@ using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Features.Settings;
 
-/// <summary>PostgreSQL's settings and pg_hba.conf, managed for the whole cluster.</summary>
+/// <summary>PostgreSQL's settings, pg_hba.conf and pg_ident.conf, managed for the whole cluster.</summary>
 internal sealed class SettingsFeature : Feature
 {
     public override IEnumerable<(string Name, string[] Consequences)> Causes => [("ConfigurationFiles", ["ClusterSettings"])];

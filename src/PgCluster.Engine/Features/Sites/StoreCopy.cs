@@ -46,7 +46,7 @@ internal sealed record StoreCopy(int Epoch, long Revision, DateTimeOffset At, IR
             keys[StoreKeys.LastLeader] = (last with { ReplacedTimeline = LastLeader.NextTimeline(0, last) + SkippedTimelines }).ToJson();
         }
 
-        if (SettingsRecord.Read(List(StoreKeys.Settings).FirstOrDefault(entry => entry.Key == StoreKeys.Settings)) is { } settings)
+        if (SettingsRecord.Read(Find(StoreKeys.Settings), Find(StoreKeys.UserMaps)) is { } settings)
         {
             keys[StoreKeys.Settings] = (settings with { LastNumber = settings.LastNumber + SkippedRevisions, Rollout = null }).ToJson();
         }
@@ -56,6 +56,8 @@ internal sealed record StoreCopy(int Epoch, long Revision, DateTimeOffset At, IR
             await store.CommitAsync([], [.. batch.Select(key => new StoreOperation.Put(key.Key, key.Value))], cancellationToken);
         }
     }
+
+    private StoreEntry? Find(string key) => List(key).FirstOrDefault(entry => entry.Key == key);
 
     private StoreEntry[] List(string prefix) =>
     [

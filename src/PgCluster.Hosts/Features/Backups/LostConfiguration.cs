@@ -13,7 +13,7 @@ internal sealed class LostConfiguration(ClusterFolder folder, HostFleet fleet, C
     private string SettingsPath => folder.In("restored-settings.conf");
 
     /// <summary>
-    /// The lost cluster's settings and access rules, with a rule added for each network that only the new cluster admits.
+    /// The lost cluster's settings, access rules and user name maps, with a rule added for each network that only the new cluster admits.
     /// </summary>
     public static SettingsFile FileFor(ClusterManifest lost, ClusterConfig config)
     {
@@ -22,15 +22,16 @@ internal sealed class LostConfiguration(ClusterFolder folder, HostFleet fleet, C
             config with { Postgres = config.Postgres with { AllowFrom = [.. networks] } }, tls: true);
         var entries = lost.Settings.Entries().Where(entry => SettingPolicy.IsMerged(entry.Name, config) && IsInScope(entry.Scope));
         var settings = SettingValues.Of(entries);
+        var maps = lost.UserMaps is [_, ..] ? lost.UserMaps : null;
         if (lost.Rules is not { } rules)
         {
-            return new(settings, null);
+            return new(settings, null) { UserMaps = maps };
         }
 
         // The lost rules may end with some that decide for every address ("all", or a network that ends in /0). The new rules must precede
         // those, or they would never match.
         var finalCount = rules.Reverse().TakeWhile(DecidesForAll).Count();
-        return new(settings, [.. rules.SkipLast(finalCount), .. added, .. rules.TakeLast(finalCount)]);
+        return new(settings, [.. rules.SkipLast(finalCount), .. added, .. rules.TakeLast(finalCount)]) { UserMaps = maps };
 
         bool IsInScope(string scope) => scope == SettingValues.AllNodes || config.Nodes.Any(node => node.Name == scope);
 

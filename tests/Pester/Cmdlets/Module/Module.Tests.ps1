@@ -5,7 +5,7 @@ BeforeDiscovery {
 
     # The parameters of each cmdlet, pinned: one that goes or changes its name breaks scripts.
     $pinned = @{
-        'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Position', 'Reason', 'Rule', 'WhatIf'
+        'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Position', 'Reason', 'Rule', 'UserMap', 'WhatIf'
         'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'ExcludeNode', 'FailureDomain',
             'HostName', 'Http', 'Install', 'LogFile', 'Name', 'NoFailover',
             'NoWait', 'Package', 'PoolerOnly', 'Port', 'Reason', 'Replace', 'Site', 'TimeoutSec', 'Weight', 'WhatIf', 'Witness'
@@ -20,7 +20,7 @@ BeforeDiscovery {
         'Export-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Path', 'Revision', 'WhatIf'
         'Get-PgBackup'          = 'ConfigFile', 'Connection', 'Range'
         'Get-PgCluster'         = 'ConfigFile', 'Connection', 'Name', 'ThrottleLimit'
-        'Get-PgClusterAccess'   = 'ConfigFile', 'Connection'
+        'Get-PgClusterAccess'   = 'ConfigFile', 'Connection', 'UserMap'
         'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'First', 'Id', 'Last', 'Kind', 'Since'
         'Get-PgClusterLog'      = 'ConfigFile', 'Connection', 'Duration', 'Name', 'Operation', 'Source'
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name', 'Role'
@@ -61,7 +61,7 @@ BeforeDiscovery {
             'NoOwner', 'NoWayBack', 'Schema', 'SourceUri',
             'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify', 'WhatIf'
         'Remove-PgBackup'       = 'ConfigFile', 'Confirm', 'Connection', 'Label', 'WhatIf'
-        'Remove-PgClusterAccess' = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Reason', 'Rule', 'WhatIf'
+        'Remove-PgClusterAccess' = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Reason', 'Rule', 'UserMap', 'WhatIf'
         'Remove-PgClusterNode'  =
             'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'Name', 'Package', 'Reason', 'StopServer', 'Uninstall', 'WhatIf'
         'Remove-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'ExcludeNode', 'Package', 'Reason', 'RemoveData', 'WhatIf'

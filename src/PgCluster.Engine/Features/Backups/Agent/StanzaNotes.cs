@@ -127,7 +127,7 @@ internal sealed class StanzaNotes(
 
         var rules = RulesOf(server);
         var trial = await local.TryServingAsync(scope, cancellationToken);
-        return new(settings, rules, node.Config.Postgres.AllowFrom, trial.Needs);
+        return new(settings, rules, node.Config.Postgres.AllowFrom, trial.Needs) { UserMaps = server.MapFile?.Lines };
     }
 
     /// <summary>The rules of the server's pg_hba.conf that PgCluster does not generate; null if it cannot parse that file.</summary>

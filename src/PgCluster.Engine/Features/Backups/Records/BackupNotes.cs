@@ -24,4 +24,8 @@ internal sealed record StanzaOwner(DateTimeOffset InitializedAt, string[] Addres
 /// <param name="Rules">The rules of pg_hba.conf that are not generated; null if the file cannot be managed.</param>
 /// <param name="AllowFrom">postgres.allow_from.</param>
 internal sealed record ClusterManifest(
-    SettingValues Settings, IReadOnlyList<string>? Rules, IReadOnlyList<string> AllowFrom, DatabaseNeeds Needs) : IJsonRecord;
+    SettingValues Settings, IReadOnlyList<string>? Rules, IReadOnlyList<string> AllowFrom, DatabaseNeeds Needs) : IJsonRecord
+{
+    /// <summary>The lines of pg_ident.conf; null if the file cannot be read, and from version 0.4.0.</summary>
+    public IReadOnlyList<string>? UserMaps { get; init; }
+}

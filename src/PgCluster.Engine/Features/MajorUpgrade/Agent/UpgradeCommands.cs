@@ -22,7 +22,7 @@ internal sealed class UpgradeCommands(
 
     public async Task<VersionTrial> TryAsync(int version, UpgradeSurvey? survey, CancellationToken cancellationToken)
     {
-        var state = await etcd.ReadStateAsync([StoreKeys.Settings], cancellationToken);
+        var state = await etcd.ReadStateAsync([StoreKeys.Settings, StoreKeys.UserMaps], cancellationToken);
 
         // A rollback is planned with this call. It is possible only if the rollback node's data is still as the upgrade left it.
         if (state.Upgrade is { Cutover.OldLeader.Lsn: { } checkpoint } upgrade && upgrade.KeepsOldVersionOn(Name))
@@ -31,7 +31,7 @@ internal sealed class UpgradeCommands(
         }
 
         // Test the settings that etcd has, because the agent does not update the configuration files of a stopped rollback node.
-        var settings = SettingsRecord.Read(state[StoreKeys.Settings]) is { } record
+        var settings = SettingsRecord.Read(state[StoreKeys.Settings], state[StoreKeys.UserMaps]) is { } record
             ? ManagedFilesRule.For(record.For(Name, state.Lock), node.Config, Name)
             : null;
         var trial = await Trials.TryAsync(version, survey, settings, cancellationToken);

@@ -16,14 +16,14 @@ internal sealed partial class SettingsLoop(IAgentBasics node, IStoreView etcd, I
     private volatile string? _unreadable;
 
     // The inputs of the last Observe. The cluster lock is one, because a rollout applies only while its lock is held.
-    private (string? Json, long? Lock) _seen;
+    private (string? Json, string? Maps, long? Lock) _seen;
 
     /// <summary>Null while the cluster has no managed settings.</summary>
     public SettingsStatus? Status { get; private set; }
 
     public ISettingsAgent Commands => new SettingsCommands(node, local, () => Status);
 
-    public override IEnumerable<string> Keys => [StoreKeys.Settings];
+    public override IEnumerable<string> Keys => [StoreKeys.Settings, StoreKeys.UserMaps];
 
     public override IEnumerable<(string Name, Func<CancellationToken, Task> RunAsync)> Loops => [("settings", RunAsync)];
 
@@ -34,7 +34,8 @@ internal sealed partial class SettingsLoop(IAgentBasics node, IStoreView etcd, I
         // Leave the files alone if the agent does not manage its server yet, or if the data belongs to another cluster.
         var isOurs = local.WaitsFor is null && etcd.Cluster?.IsForeign(local.Status?.SystemIdentifier) != true;
         var entry = isOurs ? state[StoreKeys.Settings] : null;
-        var seen = (entry?.Value, entry is null ? null : state.Lock?.CreateRevision);
+        var maps = state[StoreKeys.UserMaps];
+        var seen = (entry?.Value, maps?.Value, entry is null ? null : state.Lock?.CreateRevision);
         if (seen == _seen)
         {
             return;
@@ -45,7 +46,7 @@ internal sealed partial class SettingsLoop(IAgentBasics node, IStoreView etcd, I
         try
         {
             var name = node.Self.Name;
-            local.Server.Configuration.Desired = SettingsRecord.Read(entry) is { } record
+            local.Server.Configuration.Desired = SettingsRecord.Read(entry, maps) is { } record
                 ? ManagedFilesRule.For(record.For(name, state.Lock), node.Config, name) with { LastNumber = record.LastNumber }
                 : null;
             _unreadable = null;

@@ -44,7 +44,7 @@ internal sealed class OfflineResetOperation(ClusterScope cluster, SettingsReques
         }
 
         var entry = await Store.GetAsync(StoreKeys.Settings, cancellationToken);
-        var record = SettingsRecord.Read(entry) ?? SettingsRecord.Empty;
+        var record = SettingsRecord.Read(entry, await Store.GetAsync(StoreKeys.UserMaps, cancellationToken)) ?? SettingsRecord.Empty;
 
         // values[true] has the stored values to remove, and values[false] those that stay. Without -Node, only the values for all nodes are
         // removed.

@@ -11,6 +11,9 @@ internal sealed class SettingsAssessment
     /// <summary>The name under which a rule of pg_hba.conf is listed among the settings.</summary>
     public const string AccessName = "pg_hba";
 
+    /// <summary>The same for a line of pg_ident.conf.</summary>
+    public const string UserMapName = "pg_ident";
+
     public SettingsAssessment(
         ClusterView view, ClusterConfig config, SettingsSurvey survey, SettingsProposal proposal,
         IReadOnlyDictionary<string, SettingsTrial> trials, bool restarts)
@@ -33,6 +36,7 @@ internal sealed class SettingsAssessment
         Changes =
         [
             .. changes.Concat(proposal.WritesAccess ? Nodes.SelectMany(node => RulesOf(node, survey.Servers[node], proposal, config)) : [])
+                .Concat(proposal.WritesUserMaps ? Nodes.SelectMany(node => UserMapsOf(node, survey.Servers[node], proposal)) : [])
                 .Select(change => change with { Order = order.IndexOf(change.Node) + 1 }).OrderBy(change => change.Order),
         ];
     }
@@ -126,6 +130,15 @@ internal sealed class SettingsAssessment
 
         SettingChange Change(string removed, string added) =>
             new(node, AccessName, SettingSecrets.ShowRule(removed), SettingSecrets.ShowRule(added), SettingAction.Reload);
+    }
+
+    private static IEnumerable<SettingChange> UserMapsOf(string node, NodeConfiguration server, SettingsProposal proposal)
+    {
+        var now = UserMapEdit.TextsOf(server.MapFile?.Lines);
+        var next = UserMapEdit.TextsOf(proposal.Next.UserMaps!.Lines);
+        return [.. now.Except(next).Select(line => Change(line, "")), .. next.Except(now).Select(line => Change("", line))];
+
+        SettingChange Change(string removed, string added) => new(node, UserMapName, removed, added, SettingAction.Reload);
     }
 
     /// <summary>The node as it will be after the reload, so that the restart rules see the new values.</summary>

@@ -80,7 +80,7 @@ internal static class SettingsChecks
     public static IEnumerable<PreflightCheck> Edits(ClusterView view, SettingsProposal proposal) =>
         from node in view.Nodes
         from file in node.Settings?.EditedFiles ?? []
-        where proposal.WritesAccess || file.EndsWith("/pgcluster.conf", StringComparison.Ordinal)
+        where IsReplaced(file, node.Settings!, proposal)
         select new PreflightCheck(
             "SettingsEdited", CheckStatus.Warning, $"{file} was edited on {node.Name}, and will be replaced",
             $"a copy is kept as {file}.before-pgcluster");
@@ -94,9 +94,10 @@ internal static class SettingsChecks
             return [];
         }
 
+        var managesMaps = nodes.Any(node => node.Settings?.MapFile is not null);
         PreflightCheck[] problems =
         [
-            .. nodes.Where(node => node.Settings?.Error is not null || (node.Settings?.Revision != revision && view.Lock is null))
+            .. nodes.Where(node => node.Settings?.Error is not null || (IsBehind(node.Settings) && view.Lock is null))
                 .Select(node => new PreflightCheck("ClusterSettings", CheckStatus.Failed,
                     $"{node.Name} does not have the cluster's settings: "
                         + $"{node.Settings?.Error ?? "its agent is too old, or has not applied them yet"}",
@@ -108,6 +109,19 @@ internal static class SettingsChecks
         return problems.Length > 0 ? problems
             : [new("ClusterSettings", CheckStatus.Passed,
                 string.Create(CultureInfo.InvariantCulture, $"the nodes have revision {revision} of the settings"))];
+
+        // An agent of version 0.4.0 reports a revision without writing its maps.
+        bool IsBehind(SettingsStatus? status) => status?.Revision != revision || (managesMaps && status.MapFile is null);
+    }
+
+    private static bool IsReplaced(string file, SettingsStatus status, SettingsProposal proposal)
+    {
+        if (file == status.MapFile)
+        {
+            return proposal.WritesUserMaps;
+        }
+
+        return proposal.WritesAccess || file.EndsWith("/pgcluster.conf", StringComparison.Ordinal);
     }
 
     private static IEnumerable<PreflightCheck> Import(SettingsSurvey survey, SettingsProposal proposal)

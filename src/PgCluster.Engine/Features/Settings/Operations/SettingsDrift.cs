@@ -20,7 +20,8 @@ internal static class SettingsDrift
         var logins = LoginsOf(file.Next).Zip(LoginsOf(file.Before)).Where(pair => pair.First != pair.Second).Select(pair =>
             new SettingDifference(SettingsAssessment.AccessName, All, SettingSecrets.ShowRule(pair.First.ToString()),
                 SettingSecrets.ShowRule(pair.Second.ToString()), "the file differs from the cluster"));
-        return values.Concat(logins).Concat(
+        var maps = Maps(All, file.Next.UserMaps?.Lines, file.Before.UserMaps?.Lines, "the file differs from the cluster");
+        return values.Concat(logins).Concat(maps).Concat(
             Rules(All, Parse(file.Next.Access?.Rules), Parse(file.Before.Access?.Rules), "the file differs from the cluster"));
 
         static GeneratedLogin[] LoginsOf(SettingsRevision revision) => revision.Access is { } access ? GeneratedLogin.Of(access) : [];
@@ -73,7 +74,39 @@ internal static class SettingsDrift
             yield return rule;
         }
 
+        foreach (var map in MapsOfNode(node, server.MapFile, current.UserMaps))
+        {
+            yield return map;
+        }
+
         static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+    }
+
+    private static IEnumerable<SettingDifference> MapsOfNode(string node, UserMapFile? file, UserMaps? stored)
+    {
+        return (stored, file) switch
+        {
+            (null, { IsManaged: true }) => [OfWholeFile("an agent has written pg_ident.conf, but the cluster stores no user name maps")],
+            (null, _) => [],
+            (_, null) => [OfWholeFile("the agent is too old to manage pg_ident.conf")],
+            (_, { Error: { } error }) => [OfWholeFile($"pg_ident.conf has an error: {error}")],
+            _ => Maps(node, stored.Lines, file.Lines, "pg_ident.conf was edited"),
+        };
+
+        SettingDifference OfWholeFile(string cause) => new(SettingsAssessment.UserMapName, node, "", "", cause);
+    }
+
+    /// <summary>The order of the lines does not matter, because a login needs any one of them.</summary>
+    private static IEnumerable<SettingDifference> Maps(
+        string node, IEnumerable<string>? expectedLines, IEnumerable<string>? actualLines, string cause)
+    {
+        var expected = UserMapEdit.TextsOf(expectedLines);
+        var actual = UserMapEdit.TextsOf(actualLines);
+        return
+        [
+            .. expected.Except(actual).Select(line => new SettingDifference(SettingsAssessment.UserMapName, node, line, "", cause)),
+            .. actual.Except(expected).Select(line => new SettingDifference(SettingsAssessment.UserMapName, node, "", line, cause)),
+        ];
     }
 
     /// <summary>Why a node does not run with the stored value of a setting; null if it does.</summary>

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Access;
+
 namespace PgCluster.Engine.Features.Settings;
 
 /// <summary>Presents a survey to users, with secrets masked.</summary>
@@ -37,6 +39,12 @@ internal static class SettingsListing
                 PendingValue = row.Key.Pending is { } pending ? SettingSecrets.Show(name.Key, pending) : null,
             };
     }
+
+    public static IEnumerable<ClusterUserMap> UserMaps(UserMaps maps, string cluster) => maps.Lines.Select(UserMapLine.Parse)
+        .Select(line => new ClusterUserMap
+        {
+            Cluster = cluster, Map = line.Map, SystemUser = line.SystemUser, DatabaseUser = line.DatabaseUser,
+        });
 
     /// <summary>The rules in the order of the file.</summary>
     public static IEnumerable<ClusterAccessRule> Rules(AccessRules access, ClusterConfig config)

@@ -56,7 +56,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         Details = assessment.Changes;
         view = await Observer.TryServingAsync(view, cancellationToken);
         _planned = new(proposal, new(Store, survey.Entry, proposal), new(view, proposal, Config));
-        PreflightCheck[] effects = [.. Planned.Effects.Predict(Details)];
+        PreflightCheck[] effects = [.. Planned.Effects.Predict(Details), .. UserMapChecks.Run(survey.Servers, proposal, Config)];
         var access = proposal.WritesAccess ? AccessChecks.Run(survey, proposal, view, Config) : AccessChecks.OfUnchangedFiles(survey);
         PreflightCheck[] edits = [.. SettingsChecks.Edits(view, proposal)];
         PreflightCheck[] checks =
@@ -125,9 +125,14 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
             from => VerifyReplicationAsync(from, [.. nodes.Where(node => node != from)], cancellationToken));
         return string.Join("; ", Details.Where(change => nodes.Contains(change.Node)).Select(Describe).Distinct().DefaultIfEmpty("loaded"));
 
-        // This text goes into the history, which callers with read-only access can see. It must not quote an access rule.
+        // This text goes into the history, which callers with read-only access can see. It must not quote a rule or a map.
         static string Describe(SettingChange change)
         {
+            if (change.Name == SettingsAssessment.UserMapName)
+            {
+                return change.NewValue.Length > 0 ? "added a line to a user name map" : "removed a line from a user name map";
+            }
+
             if (change.Name != SettingsAssessment.AccessName)
             {
                 return SettingSecrets.MayBeSecret(change.Name)
@@ -152,6 +157,11 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
             Planned.Effects.VerifyRules(node.Name, loaded);
         }
 
+        if (Planned.Proposal.WritesUserMaps)
+        {
+            UserMapChecks.Verify(node.Name, loaded, Planned.Proposal.Next.UserMaps!);
+        }
+
         if (node.Serving is not null && Planned.Proposal.NamesFor(node.Name).Any())
         {
             Planned.Effects.VerifyDatabases(node.Name, await Peers.Node(node.Name).TryServingAsync(TrialScope.All, cancellationToken));
@@ -159,12 +169,13 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
     }
 
     /// <summary>
-    /// Has one node open a new replication connection to the others, after a change of rules or TLS settings. A standby that the change
-    /// locks out continues to stream, so only a new connection shows the problem.
+    /// Has one node open a new replication connection to the others, after a change of rules, maps or TLS settings. A standby that the
+    /// change locks out continues to stream, so only a new connection shows the problem.
     /// </summary>
     private async Task VerifyReplicationAsync(string from, string[] upstreams, CancellationToken cancellationToken)
     {
-        var matters = Planned.Proposal.WritesAccess || Details.Any(change => change.Name.StartsWith("ssl", StringComparison.Ordinal));
+        var matters = Planned.Proposal.WritesAccess || Planned.Proposal.WritesUserMaps
+            || Details.Any(change => change.Name.StartsWith("ssl", StringComparison.Ordinal));
         if (matters && upstreams.Length > 0
             && (await Peers.Node(from).InspectServerAsync(upstreams, cancellationToken)).Connections
                 .FirstOrDefault(trial => trial is { Tried: true, Error: not null }) is { } failed)

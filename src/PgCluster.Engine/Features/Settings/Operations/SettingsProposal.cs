@@ -4,7 +4,7 @@ namespace PgCluster.Engine.Features.Settings;
 
 /// <summary>The revision that a request asks for.</summary>
 /// <param name="Fallback">The accepted revision, to which a failed rollout returns.</param>
-/// <param name="Before">The baseline for comparisons. It is Fallback, plus the settings or rules that this change imports from the nodes'
+/// <param name="Before">The baseline for comparisons. It is Fallback, plus the parts that this change imports from the nodes'
 /// files because the cluster does not manage them yet.</param>
 /// <param name="Next">The requested revision.</param>
 /// <param name="Requested">The settings that the request names, whether or not their stored value changes.</param>
@@ -20,6 +20,9 @@ internal sealed record SettingsProposal(
     /// <summary>True when the nodes' pg_hba.conf is written.</summary>
     public bool WritesAccess => Next.Access?.Revision == Next.Number;
 
+    /// <summary>True when the nodes' pg_ident.conf is written.</summary>
+    public bool WritesUserMaps => Next.UserMaps?.Revision == Next.Number;
+
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, <see cref="Reason.NodeNotFound"/>.</exception>
     public static SettingsProposal Of(SettingsRequest request, SettingsSurvey survey, ClusterConfig config, string primary)
     {
@@ -28,10 +31,17 @@ internal sealed record SettingsProposal(
         var fallback = survey.StoreIsBehind ? Recover(survey, config, primary) : survey.Record.Current;
         var changesAccess = (request.AddRules ?? request.RemoveRules ?? request.Rules ?? file?.Rules) is not null;
         var importsSettings = fallback.Settings is null && (request.Values is not null || request.Merge);
+
+        // An adoption asks for the import of everything, with empty lists of changes. It leaves the maps alone if they cannot be managed.
+        var isAdoption = request is { Values.Count: 0, AddRules.Count: 0 };
+        string[] withoutMaps = [.. survey.Servers.Where(node => node.Value.MapFile is not { Error: null }).Select(node => node.Key)];
+        var changesMaps = (request.AddUserMaps ?? request.RemoveUserMaps ?? file?.UserMaps) is not null
+            || (isAdoption && withoutMaps.Length == 0);
         var before = fallback with
         {
             Settings = importsSettings ? SettingsImport.OfAllFiles(survey.Servers) : fallback.Settings,
             Access = fallback.Access ?? (changesAccess ? AccessEdit.Import(primary, server, config) : null),
+            UserMaps = fallback.UserMaps ?? (changesMaps ? UserMapEdit.Import(primary, server) : null),
         };
 
         // With -Merge, the file may be another server's postgresql.conf. Its lines that belong to that host or to the agent are skipped.
@@ -59,14 +69,18 @@ internal sealed record SettingsProposal(
         var access = changesAccess
             ? AccessEdit.Apply(before.Access!, request with { Rules = request.Rules ?? file?.Rules }, number)
             : before.Access;
-        return new(fallback, before, new(number) { Settings = settings, Access = access }, edits.Select(edit => edit.Name).ToHashSet())
+        var maps = changesMaps ? UserMapEdit.Apply(before.UserMaps!, request, file?.UserMaps, number) : before.UserMaps;
+        var next = new SettingsRevision(number) { Settings = settings, Access = access, UserMaps = maps };
+        var importsFile = (changesAccess && fallback.Access is null) || (changesMaps && fallback.UserMaps is null);
+        return new(fallback, before, next, edits.Select(edit => edit.Name).ToHashSet())
         {
-            Imports = importsSettings || survey.StoreIsBehind || (changesAccess && fallback.Access is null),
+            Imports = importsSettings || importsFile || survey.StoreIsBehind,
             Notes =
             [
                 .. Note(skipped.Select(entry => entry.Name), "these lines belong to the agent or to one host, and are skipped"),
                 .. Note(edits.Where(e => e.Value == SettingSecrets.Mask).Select(e => e.Name),
                     "these values are masked, and stay as they are now"),
+                .. Note(isAdoption ? withoutMaps : [], "pg_ident.conf is not imported, because it has an error or an old agent on"),
             ],
         };
 
@@ -86,10 +100,15 @@ internal sealed record SettingsProposal(
     /// <summary>True when the value of a node, or the value for all nodes, changes.</summary>
     public bool Changes(string scope, string name) => Before.Settings?.Find(scope, name) != Next.Settings?.Find(scope, name);
 
-    /// <summary>True when the stored settings and rules stay the same.</summary>
-    public bool KeepsContent() =>
-        (Next with { Number = 0, Access = Next.Access is { } next ? next with { Revision = 0 } : null }).ToJson()
-        == (Fallback with { Number = 0, Access = Fallback.Access is { } old ? old with { Revision = 0 } : null }).ToJson();
+    /// <summary>True when the stored settings, rules and maps stay the same.</summary>
+    public bool KeepsContent() => WithoutNumbers(Next).ToJson() == WithoutNumbers(Fallback).ToJson();
+
+    private static SettingsRevision WithoutNumbers(SettingsRevision revision) => revision with
+    {
+        Number = 0,
+        Access = revision.Access is { } access ? access with { Revision = 0 } : null,
+        UserMaps = revision.UserMaps is { } maps ? maps with { Revision = 0 } : null,
+    };
 
     /// <summary>The revision that the nodes' files have, in place of the one that etcd has lost.</summary>
     private static SettingsRevision Recover(SettingsSurvey survey, ClusterConfig config, string primary)
@@ -101,6 +120,9 @@ internal sealed record SettingsProposal(
             Access = survey.Servers[primary].AccessFile.Contains(ManagedAccess.Generated, StringComparison.Ordinal)
                 ? AccessEdit.Import(primary, survey.Servers[primary], config) with { Revision = survey.LastNumber + 1 }
                 : null,
+            UserMaps = survey.Servers[primary].MapFile is { IsManaged: true }
+                ? UserMapEdit.Import(primary, survey.Servers[primary]) with { Revision = survey.LastNumber + 1 }
+                : survey.Record.Current.UserMaps,
         };
     }
 

@@ -9,7 +9,10 @@ namespace PgCluster.Engine.Features.Settings;
 internal sealed record SettingsSurvey(
     StoreEntry? Entry, IReadOnlyDictionary<string, NodeConfiguration> Servers, IReadOnlyDictionary<string, PgClusterException> Unread)
 {
-    public SettingsRecord Record => field ??= SettingsRecord.Read(Entry) ?? SettingsRecord.Empty;
+    /// <summary>The key <see cref="StoreKeys.UserMaps"/>; null when it is absent.</summary>
+    public StoreEntry? MapsEntry { get; init; }
+
+    public SettingsRecord Record => field ??= SettingsRecord.Read(Entry, MapsEntry) ?? SettingsRecord.Empty;
 
     /// <summary>The highest revision number in etcd or on a node.</summary>
     public long LastNumber => Servers.Values.Select(server => server.Revision).Append(Record.LastNumber).Max();
@@ -23,10 +26,11 @@ internal sealed record SettingsSurvey(
     public static async Task<SettingsSurvey> ReadAsync(ClusterScope cluster, CancellationToken cancellationToken)
     {
         var entry = await cluster.Store.GetAsync(StoreKeys.Settings, cancellationToken);
+        var maps = await cluster.Store.GetAsync(StoreKeys.UserMaps, cancellationToken);
         var (servers, unread) = await AskAsync(
             cluster, cluster.Config.Nodes.Select(node => node.Name), NodeInspection.StepTimeout, (agent, ct) => agent.ReadAsync(ct),
             cancellationToken);
-        return new(entry, servers, unread);
+        return new(entry, servers, unread) { MapsEntry = maps };
     }
 
     /// <summary>Calls the agents concurrently, and returns each node's response or error.</summary>

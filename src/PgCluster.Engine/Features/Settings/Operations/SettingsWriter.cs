@@ -35,7 +35,8 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
             await CommitAsync(
                 entry, operation,
                 [
-                    new SettingsRecord(Next, Next.Number).Put(), .. Record(SettingsHistory.EntryOf(proposal.Fallback, Next)),
+                    new SettingsRecord(Next, Next.Number).Put(), CopyUserMaps(),
+                    .. Record(SettingsHistory.EntryOf(proposal.Fallback, Next)),
                     .. surplus.Take(1).Concat(surplusAccess.Take(1)).Select(key => new StoreOperation.Delete(key)),
                 ],
                 cancellationToken);
@@ -53,6 +54,11 @@ internal sealed class SettingsWriter(IClusterStore store, StoreEntry? planned, S
                 [StoreCondition.Unchanged(StoreKeys.Settings, entry)],
                 [(record with { Rollout = null }).Put()], cancellationToken)).Succeeded;
     }
+
+    /// <summary>Keeps the copy that <see cref="SettingsRecord"/> describes equal to the accepted maps.</summary>
+    private StoreOperation CopyUserMaps() => Next.UserMaps is { } maps
+        ? new StoreOperation.Put(StoreKeys.UserMaps, maps.ToJson())
+        : new StoreOperation.Delete(StoreKeys.UserMaps);
 
     /// <summary>Writes a history entry twice: without values for callers with read-only access, and complete for the others.</summary>
     private static StoreOperation[] Record(SettingsRevision entry) =>

@@ -20,11 +20,27 @@ internal sealed record NodeConfiguration(long Revision, IReadOnlyDictionary<stri
     /// <summary>False from an agent of version 0.2.0, which ignores <see cref="AccessRules.IsOrderVerified"/>.</summary>
     public bool KeepsRuleOrder { get; init; }
 
+    /// <summary>Null from an agent of version 0.4.0 or earlier, which does not manage pg_ident.conf.</summary>
+    public UserMapFile? MapFile { get; init; }
+
     public int Slots { get; init; }
 
     public int LogicalSlots { get; init; }
 
     public int PreparedTransactions { get; init; }
+}
+
+/// <summary>A node's pg_ident.conf.</summary>
+/// <param name="Lines">Its lines, with those of included files in place of the directives; null if they could not be read.</param>
+internal sealed record UserMapFile(IReadOnlyList<string>? Lines)
+{
+    /// <summary>Why the lines could not be read, or why PostgreSQL rejects the file; null if no error was found.</summary>
+    public string? Error { get; init; }
+
+    /// <summary>True if an agent has written the file.</summary>
+    public bool IsManaged { get; init; }
+
+    public bool HasIncludes { get; init; }
 }
 
 /// <param name="Value">The value in force, in the server's own spelling.</param>
@@ -64,6 +80,9 @@ internal sealed record SettingsStatus(long Revision)
     /// <summary>The files that were edited after the agent wrote them.</summary>
     public IReadOnlyList<string> EditedFiles { get; init; } = [];
 
+    /// <summary>The path of pg_ident.conf; null while the agent does not manage that file.</summary>
+    public string? MapFile { get; init; }
+
     /// <summary>Why the files do not have the desired revision; null when they do.</summary>
     public string? Error { get; init; }
 }
@@ -76,6 +95,9 @@ internal sealed record ManagedFiles(
 {
     /// <summary>See <see cref="SettingsRecord.LastNumber"/>. Files with a higher revision show that etcd has gone back in time.</summary>
     public long LastNumber { get; init; }
+
+    /// <summary>Null while the cluster does not manage pg_ident.conf.</summary>
+    public UserMaps? UserMaps { get; init; }
 
     /// <summary>The settings for which the cluster stores a value for this node.</summary>
     public IReadOnlyList<string> NodeOverrides { get; init; } = [];

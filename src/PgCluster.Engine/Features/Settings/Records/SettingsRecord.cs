@@ -2,7 +2,11 @@ using System.Text.Json.Serialization;
 
 namespace PgCluster.Engine.Features.Settings;
 
-/// <summary>The desired settings and pg_hba.conf rules of a cluster.</summary>
+/// <summary>The desired settings, pg_hba.conf rules and user name maps of a cluster.</summary>
+/// <remarks>
+/// Version 0.4.0 omits the maps when it rewrites this record. The accepted maps therefore have a copy in <see cref="StoreKeys.UserMaps"/>,
+/// which that version does not touch.
+/// </remarks>
 /// <param name="Current">The accepted revision.</param>
 /// <param name="LastNumber">The highest revision number that was used, also by a rollout that failed.</param>
 internal sealed record SettingsRecord(SettingsRevision Current, long LastNumber) : IKeyedRecord
@@ -14,6 +18,30 @@ internal sealed record SettingsRecord(SettingsRevision Current, long LastNumber)
 
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: the key cannot be parsed.</exception>
     public static SettingsRecord? Read(StoreEntry? entry) => EngineJson.ReadOrRefuse(entry, EngineJson.Default.SettingsRecord);
+
+    /// <summary>The record with the maps that an older version has omitted.</summary>
+    /// <param name="maps">The key <see cref="StoreKeys.UserMaps"/>.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: a key cannot be parsed.</exception>
+    public static SettingsRecord? Read(StoreEntry? entry, StoreEntry? maps)
+    {
+        var record = Read(entry);
+
+        // A copy that was written before the record's key was created belongs to a record that has been deleted.
+        var isCopyOfRecord = maps?.ModRevision >= entry?.CreateRevision;
+        if (record is not { Current.UserMaps: null } || !isCopyOfRecord)
+        {
+            return record;
+        }
+
+        var accepted = EngineJson.ReadOrRefuse(maps, EngineJson.Default.UserMaps);
+        var rollout = record.Rollout;
+        if (rollout is { Revision.UserMaps: null })
+        {
+            rollout = rollout with { Revision = rollout.Revision with { UserMaps = accepted } };
+        }
+
+        return record with { Current = record.Current with { UserMaps = accepted }, Rollout = rollout };
+    }
 
     /// <summary>A rollout counts only while its operation holds the lock, so the nodes revert when the operation dies.</summary>
     public SettingsRevision For(string node, StoreLockState? clusterLock) =>
@@ -36,6 +64,9 @@ internal sealed record SettingsRevision(long Number) : IJsonRecord
 
     /// <summary>Null while the cluster does not manage pg_hba.conf.</summary>
     public AccessRules? Access { get; init; }
+
+    /// <summary>Null while the cluster does not manage pg_ident.conf.</summary>
+    public UserMaps? UserMaps { get; init; }
 
     /// <summary>
     /// In the history: the masked values and rules that are the same as in the previous revision. Version 0.2.0 lists none.
@@ -97,6 +128,10 @@ internal sealed record AccessRules(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsEncryptionVerified { get; init; }
 }
+
+/// <summary>The managed lines of pg_ident.conf.</summary>
+/// <param name="Revision">The revision that last changed them. Other revisions leave pg_ident.conf alone.</param>
+internal sealed record UserMaps(long Revision, IReadOnlyList<string> Lines) : IJsonRecord;
 
 /// <param name="Type">The connection type, such as hostssl.</param>
 /// <param name="Method">The authentication method, with its options.</param>

@@ -14,6 +14,11 @@ internal sealed partial record StoreKeys
     /// </summary>
     public const string AccessHistory = "/settings-access/";
 
+    /// <summary>
+    /// A copy of the accepted user name maps, where a reader has no access either. See <see cref="Features.Settings.SettingsRecord"/>.
+    /// </summary>
+    public const string UserMaps = "/settings-auth-maps";
+
     /// <summary>Prefix of the reports of changes with their values, where a reader has no access either.</summary>
     public const string SettingsReports = "/settings-changes/";
 

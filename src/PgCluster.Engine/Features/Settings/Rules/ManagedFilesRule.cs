@@ -3,8 +3,8 @@ using PgCluster.Engine.Access;
 namespace PgCluster.Engine.Features.Settings;
 
 /// <summary>
-/// Derives a node's pgcluster.conf and pg_hba.conf from a revision. The revision comes from etcd, so it is validated again here. Each
-/// composed rule is parsed once more for that reason.
+/// Derives a node's pgcluster.conf, pg_hba.conf and pg_ident.conf from a revision. The revision comes from etcd, so it is validated again
+/// here. Each line is parsed once more for that reason.
 /// </summary>
 internal static class ManagedFilesRule
 {
@@ -31,8 +31,15 @@ internal static class ManagedFilesRule
                 rules = [.. ManagedAccess.Compose(access, config).Select(rule => HbaRule.Parse(rule.ToString()).ToString())];
             }
 
+            var maps = revision.UserMaps;
+            if (maps is not null)
+            {
+                maps = maps with { Lines = [.. maps.Lines.Select(line => UserMapLine.Parse(line).ToString())] };
+            }
+
             return new(revision.Number, values, rules, revision.Access?.Revision ?? 0)
             {
+                UserMaps = maps,
                 NodeOverrides = [.. values.Keys.Where(key => revision.Settings!.Find(node, key) is not null)],
             };
         }

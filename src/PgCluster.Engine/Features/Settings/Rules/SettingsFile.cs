@@ -6,25 +6,31 @@ using PgCluster.Engine.Access;
 namespace PgCluster.Engine.Features.Settings;
 
 /// <summary>
-/// The desired state as text: lines as in postgresql.conf, then a section [node NAME] for each node with values of its own, and a section
-/// [pg_hba]. A part that the file lacks is null.
+/// The desired state as text: lines as in postgresql.conf, then a section [node NAME] for each node with values of its own, and the
+/// sections [pg_ident] and [pg_hba]. A part that the file lacks is null.
 /// </summary>
 internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyList<string>? Rules)
 {
     private const string AccessSection = "pg_hba";
+    private const string MapSection = "pg_ident";
+
+    /// <summary>The lines of pg_ident.conf.</summary>
+    public IReadOnlyList<string>? UserMaps { get; init; }
 
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, naming the line.</exception>
     public static SettingsFile Parse(string text)
     {
         var entries = new Dictionary<(string Scope, string Name), string>();
 
-        // The present section: all nodes, one node's name, or null in [pg_hba].
+        // The present section: all nodes, one node's name, or null in [pg_hba] and [pg_ident].
         var scope = (string?)SettingValues.AllNodes;
+        var isInMaps = false;
 
-        // Null until the section [pg_hba] begins. An empty section gives an empty list.
+        // Each is null until its section begins. An empty section gives an empty list.
         List<string>? rules = null;
+        List<string>? maps = null;
 
-        // Lines is lazy, so its callback sees the present section. A backslash continues a line only in [pg_hba].
+        // Lines is lazy, so its callback sees the present section. A backslash continues a line only in those two sections.
         foreach (var (number, line) in HbaFile.Lines(text.TrimStart('\uFEFF').ReplaceLineEndings("\n"), () => scope is null))
         {
             try
@@ -37,22 +43,31 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
                 if (line.StartsWith('['))
                 {
                     scope = ScopeOf(line);
-                    if (scope is null)
+                    isInMaps = Section().Match(line).Groups["maps"].Success;
+                    if (isInMaps)
+                    {
+                        maps ??= [];
+                    }
+                    else if (scope is null)
                     {
                         rules ??= [];
                     }
                 }
 
-                // A line NAME = VALUE below [pg_hba] was appended to the file. It is read below, as a setting for all nodes.
-                else if (scope is null && !AppendedSetting().IsMatch(line))
-                {
-                    rules!.Add(GeneratedLogin.IsOne(line) ? GeneratedLogin.Parse(line).ToString() : HbaRule.Parse(line).ToString());
-                }
-                else
+                // A line NAME = VALUE below [pg_hba] or [pg_ident] was appended to the file, and is a setting for all nodes.
+                else if (scope is not null || AppendedSetting().IsMatch(line))
                 {
                     // As in postgresql.conf, the last line for a name counts.
                     var (name, value) = ReadSetting(line);
                     entries[(scope ?? SettingValues.AllNodes, name)] = value;
+                }
+                else if (isInMaps)
+                {
+                    maps!.Add(UserMapLine.Parse(line).ToString());
+                }
+                else
+                {
+                    rules!.Add(GeneratedLogin.IsOne(line) ? GeneratedLogin.Parse(line).ToString() : HbaRule.Parse(line).ToString());
                 }
             }
             catch (FormatException e)
@@ -61,16 +76,23 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
             }
         }
 
-        return entries.Count == 0 && rules is null
-            ? throw Invalid("the settings file contains no settings and no [pg_hba] section")
-            : new(entries.Count == 0 ? null : SettingValues.Of(entries.Select(e => (e.Key.Scope, e.Key.Name, e.Value))), rules);
+        if (entries.Count == 0 && rules is null && maps is null)
+        {
+            throw Invalid("the settings file contains no settings, and neither a [pg_hba] nor a [pg_ident] section");
+        }
+
+        var settings = entries.Count == 0 ? null : SettingValues.Of(entries.Select(e => (e.Key.Scope, e.Key.Name, e.Value)));
+        return new(settings, rules) { UserMaps = maps };
     }
 
     public static SettingsFile Of(SettingsRevision revision) => new(
         revision.Settings,
         revision.Access is { } access
             ? [.. GeneratedLogin.Of(access).Select(login => login.ToString()), .. access.Rules]
-            : null);
+            : null)
+    {
+        UserMaps = revision.UserMaps?.Lines,
+    };
 
     public override string ToString()
     {
@@ -81,14 +103,24 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
                 .AppendJoin("", scope.Select(entry => ConfLine.Format(entry.Name, entry.Value) + "\n"));
         }
 
-        return text.Append(Rules is null ? "" : $"\n[{AccessSection}]\n").AppendJoin("", (Rules ?? []).Select(rule => rule + "\n"))
-            .ToString().TrimStart('\n');
+        // The rules come last, so that a script can append one to the file.
+        AppendSection(MapSection, UserMaps);
+        AppendSection(AccessSection, Rules);
+        return text.ToString().TrimStart('\n');
+
+        void AppendSection(string name, IReadOnlyList<string>? lines)
+        {
+            if (lines is not null)
+            {
+                text.Append("\n[").Append(name).Append("]\n").AppendJoin("", lines.Select(line => line + "\n"));
+            }
+        }
     }
 
-    /// <summary>Null for the section of pg_hba.conf.</summary>
+    /// <summary>Null for the sections of pg_hba.conf and pg_ident.conf.</summary>
     private static string? ScopeOf(string line) => Section().Match(line) switch
     {
-        { Success: false } => throw new FormatException($"a section must be [node NAME] or [{AccessSection}]"),
+        { Success: false } => throw new FormatException($"a section must be [node NAME], [{AccessSection}] or [{MapSection}]"),
         var match => match.Groups["node"].Success ? match.Groups["node"].Value : null,
     };
 
@@ -126,7 +158,8 @@ internal sealed partial record SettingsFile(SettingValues? Settings, IReadOnlyLi
     private static PgClusterException Invalid(string message) =>
         new(Reason.InvalidArgument, message) { Remedy = "correct the file; Export-PgClusterSetting writes one in the expected format" };
 
-    [GeneratedRegex(@"^\[\s*(?:node\s+(?<node>[^\s\]]+)|pg_hba(?:\.conf)?)\s*\]\s*(?:#.*)?$", RegexOptions.IgnoreCase)]
+    [GeneratedRegex(
+        @"^\[\s*(?:node\s+(?<node>[^\s\]]+)|(?:pg_hba|(?<maps>pg_ident))(?:\.conf)?)\s*\]\s*(?:#.*)?$", RegexOptions.IgnoreCase)]
     private static partial Regex Section();
 
     [GeneratedRegex(@"^[\w.]+\s*=")]

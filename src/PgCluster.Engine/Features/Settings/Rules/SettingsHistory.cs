@@ -13,17 +13,17 @@ internal static class SettingsHistory
     };
 
     /// <summary>
-    /// The part of an entry for callers with read-only access: no access rules, and <see cref="SettingSecrets.Lost"/> for every value.
+    /// The part of an entry for callers with read-only access: no rules or maps, and <see cref="SettingSecrets.Lost"/> for every value.
     /// KeptSecrets identifies a rule by its text, so those items are removed too. A client of version 0.4.0 reads only this part, and
     /// refuses to apply values that are marked as lost.
     /// </summary>
     public static SettingsRevision ForReader(SettingsRevision entry) => Map(entry, (_, _) => SettingSecrets.Lost) with
     {
-        Access = null, KeptSecrets = entry.KeptSecrets?.Except(entry.Access?.Rules ?? []).ToList(),
+        Access = null, UserMaps = null, KeptSecrets = entry.KeptSecrets?.Except(entry.Access?.Rules ?? []).ToList(),
     };
 
     public static bool IsForReader(SettingsRevision entry) =>
-        entry.Access is null && (entry.Settings?.Entries() ?? []).All(setting => setting.Value == SettingSecrets.Lost);
+        entry is { Access: null, UserMaps: null } && (entry.Settings?.Entries() ?? []).All(setting => setting.Value == SettingSecrets.Lost);
 
     /// <summary>
     /// A revision in which each secret that may have changed is <see cref="SettingSecrets.Lost"/>; null if it is not kept.
