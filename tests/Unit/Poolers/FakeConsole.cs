@@ -23,6 +23,8 @@ internal sealed class FakeConsole : IPoolerConsole
 
     public Func<IReadOnlyList<PoolerDatabase>> Databases { get; set; } = () => [];
 
+    public Func<IReadOnlyList<PoolerServer>> Servers { get; set; } = () => [];
+
     public PoolerCounts Counts { get; set; } = new(0, 0, 0, "transaction", "1.18.0");
 
     public Task PreparePauseAsync(CancellationToken cancellationToken)
@@ -70,8 +72,7 @@ internal sealed class FakeConsole : IPoolerConsole
     public Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) =>
         Task.FromResult(servers);
 
-    public Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
-        Task.FromResult<IReadOnlyList<PoolerServer>>([]);
+    public Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) => Task.FromResult(Servers());
 
     public Task<IReadOnlyList<BusyServer>> ShowBusyServersAsync(CancellationToken cancellationToken) =>
         Task.FromResult<IReadOnlyList<BusyServer>>([]);
