@@ -149,7 +149,7 @@ install_stopped() {
     fi
     install_optional "$@"
     as_root rm -f ${ours:+"$ours"}
-    for service in corosync pacemaker patroni haproxy; do
+    for service in corosync pacemaker patroni haproxy slapd krb5-kdc krb5-admin-server; do
         case " ${*:2} " in
             *" $service "*) as_root systemctl disable "$service" >/dev/null 2>&1 || true ;;
         esac
@@ -261,6 +261,10 @@ need_test_packages() {
         --quick | --servers) ;;
         *) need_hosts_and_drivers ;;
     esac
+    if [ "$1" = --soak ]; then
+        # shellcheck disable=SC2046 # one word a package
+        install_stopped 'the tests with LDAP and Kerberos' $(uninstalled slapd krb5-kdc krb5-admin-server krb5-user)
+    fi
 }
 
 # Checks every file that begins with the #! line of a shell.

@@ -17,6 +17,9 @@ static class TestNeeds
     static readonly string[] MajorUpgrades =
         ["tests/Integration/MajorUpgrade", "tests/Integration/Backups/UpgradedBackups", "tests/Pester/MajorUpgrade"];
 
+    static readonly string[] WithNextVersionInSoak =
+        [$"{Hosts}/Sites", $"{Hosts}/Together", $"{Hosts}/Patroni", $"{Hosts}/Company"];
+
     static readonly string[] WithDebianPackage = [Hosts, "tests/Pester/Packaging", TestDirectories.Bench];
 
     // Six hosts load the machine like two clusters.
@@ -52,7 +55,7 @@ static class TestNeeds
         new($"{Equipment}/image.sh bookworm", [Hosts]),
         new($"{Equipment}/image.sh trixie", [$"{Hosts}/Privileges"]),
         new($"{Equipment}/next-version.sh", [$"{Hosts}/MajorUpgrade"]),
-        new($"{Equipment}/next-version.sh", [$"{Hosts}/Sites", $"{Hosts}/Together"], IsOnlyForSoak: true),
+        new($"{Equipment}/next-version.sh", WithNextVersionInSoak, IsOnlyForSoak: true),
         new("build/postgres-versions.sh 15 17 18", [.. MajorUpgrades, .. DaemonUpgrades]),
         new($"build/released.sh agent {PreviousRelease}", DaemonUpgrades),
         new($"build/released.sh module {PreviousRelease}", [EarlierReleases]),

@@ -73,6 +73,7 @@ internal static class SecretFile
         [
             config.Tls.KeyFile, config.Etcd.KeyFile, config.Etcd.PasswordFile, config.Postgres.PasswordFile,
             config.Backup.PassphraseFile, config.Backup.S3SecretFile, config.Patroni.KeyFile, config.Patroni.PasswordFile,
+            config.Certificate.KeyFile,
             .. config.Poolers.Select(p => p.PasswordFile),
             .. config.Notifications.SelectMany(n => new[] { n.UrlFile, n.PasswordFile }),
             .. config.Nodes.Where(n => Directory.Exists(n.DataDirectory)).SelectMany(n => ServerLogFile.Candidates(config.Name, n)),

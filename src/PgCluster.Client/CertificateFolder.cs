@@ -79,6 +79,12 @@ internal sealed class CertificateFolder(ClusterConfig config, string path, TimeP
             }
         }
 
+        // An external certificate has the DNS names instead.
+        foreach (var (name, addresses) in hosts.Where(_ => !_config.Certificate.IsExternal))
+        {
+            addresses.AddRange(_config.Certificate.NamesOf(name));
+        }
+
         hosts.AddRange(_config.Witnesses.Select(witness => (witness.Name, new List<string> { witness.Host })));
         CertificateHolder[] all =
         [

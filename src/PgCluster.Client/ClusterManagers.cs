@@ -20,7 +20,7 @@ internal static class ClusterManagers
         ClusterManager.Pacemaker => new PacemakerManager(node => new GrpcPacemakerAgent(peers.Agent(node))),
         ClusterManager.Patroni => new PatroniManager(
             config, new PatroniHttp(config.Patroni, time), new ServerProbe(config, time),
-            node => new RemoteServer(node, config.Postgres, time), time),
+            node => new RemoteServer(node, config, time), time),
         _ => throw new ArgumentOutOfRangeException(nameof(config), config.Manager, "has no implementation"),
     };
 

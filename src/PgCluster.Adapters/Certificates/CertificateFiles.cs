@@ -13,6 +13,52 @@ internal static class CertificateFiles
             .. Read("etcd", config.Etcd.CaFile, config.Etcd.CertFile, config.Etcd.KeyFile)
         ];
 
+    /// <summary>The external certificate of a host that serves applications, with the reason why they would reject it.</summary>
+    /// <param name="host">The name of its node or pooler.</param>
+    /// <param name="served">The certificates that the host's ports present.</param>
+    public static CertificateExpiry ReadExternal(
+        ClusterConfig config, string host, IEnumerable<CertificateExpiry> served, DateTimeOffset now)
+    {
+        var files = config.Certificate;
+        var expiry = Read(CertificateExpiry.External, files.CertFile, chain => chain.Min(certificate => certificate.NotAfter));
+        var thumbprint = ThumbprintOfExternal(config);
+        var other = served.FirstOrDefault(port => port.Thumbprint.Length > 0 && port.Thumbprint != thumbprint);
+        var mismatch = other is null ? "" : $"{other.Option} presents another certificate";
+        return expiry with { Problem = FindFaultOfExternal(config, files.NamesOf(host), now) ?? mismatch };
+    }
+
+    /// <inheritdoc cref="ExternalCertificate.FindFault"/>
+    public static string? FindFaultOfExternal(ClusterConfig config, IEnumerable<string> names, DateTimeOffset now)
+    {
+        try
+        {
+            var files = config.Certificate;
+            var certificate = new ExternalCertificate(ConfiguredFile.ReadAllText(files.CertFile), ConfiguredFile.ReadAllText(files.CaFile))
+            {
+                Key = ConfiguredFile.ReadAllText(files.KeyFile),
+            };
+            return certificate.FindFault(names, now);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return e.Message;
+        }
+    }
+
+    /// <summary>Null if the files cannot be read, or if the key does not match the certificate.</summary>
+    public static string? ThumbprintOfExternal(ClusterConfig config)
+    {
+        try
+        {
+            var files = config.Certificate;
+            return ExternalCertificate.ThumbprintOf(ConfiguredFile.ReadAllText(files.CertFile), ConfiguredFile.ReadAllText(files.KeyFile));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
     private static IEnumerable<CertificateExpiry> Read(string section, string caFile, string certFile, string keyFile)
     {
         // The issuer of our chain's last certificate. Reading cert_file sets it, and reading ca_file then uses it.

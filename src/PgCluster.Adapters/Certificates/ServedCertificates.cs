@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Operations;
@@ -95,7 +96,9 @@ internal sealed class ServedCertificates(TimeSpan timeout, TimeProvider time)
                 options.RemoteCertificateValidationCallback = (_, certificate, _, errors) =>
                 {
                     validated?.Invoke(errors);
-                    served = certificate is X509Certificate2 leaf ? new(program, leaf.NotAfter, "") : null;
+                    served = certificate is X509Certificate2 leaf
+                        ? new(program, leaf.NotAfter, "") { Thumbprint = leaf.GetCertHashString(HashAlgorithmName.SHA256) }
+                        : null;
                     return served is not null;
                 };
                 await using var secured = new SslStream(stream);

@@ -23,6 +23,11 @@ internal sealed partial class PoolerTraffic(ClusterConfig config, PoolerConfig p
     private Dictionary<ClientKey, string> _lastRequests = [];
     private (PoolerSetup Setup, long At)? _settings;
 
+    /// <summary>The name for which the probe verifies an external certificate; null if the configuration has none.</summary>
+    private string? ExternalName => config.Certificate.NamesOf(pooler.Node.Length > 0 ? pooler.Node : pooler.Name) is [var name, ..]
+        ? name
+        : null;
+
     /// <summary>Null for a line that is no error for an application's client.</summary>
     public static ClientError? Parse(string line)
     {
@@ -161,20 +166,34 @@ internal sealed partial class PoolerTraffic(ClusterConfig config, PoolerConfig p
         return new(pooler.Host, pooler.Port, usesWildcard ? Preferred : entry.Name)
         {
             CaFile = FindAuthority(setup),
+            CertifiedName = PresentsExternal(setup) ? ExternalName : null,
             Server = new(entry.Host!, entry.Port, usesWildcard ? Preferred : entry.Database),
         };
     }
 
     /// <summary>
     /// The CA file with which the probe verifies the pooler; empty for none. Unless one is configured, it is the cluster's CA if the pooler
-    /// presents the host's certificate. That certificate names the controller's address, so the pooler must have the same one.
+    /// presents the host's certificate. That certificate names the controller's address, so the pooler must have the same one. An external
+    /// certificate can be verified if it has a known name.
     /// </summary>
     private string FindAuthority(PoolerSetup setup)
     {
-        var hasHostCertificate = config.Tls.Enabled && setup.Setting("client_tls_cert_file") == config.Tls.CertFile
-            && setup.Setting("client_tls_sslmode") == "require" && pooler.Host == pooler.Keeper.Host;
-        return pooler.CaFile.Length == 0 && hasHostCertificate ? config.Tls.CaFile : pooler.CaFile;
+        if (pooler.CaFile.Length > 0 || setup.Setting("client_tls_sslmode") != "require")
+        {
+            return pooler.CaFile;
+        }
+
+        if (PresentsExternal(setup))
+        {
+            return ExternalName is null ? "" : config.Certificate.CaFile;
+        }
+
+        var presentsOwn = config.Tls.Enabled && setup.Setting("client_tls_cert_file") == config.Tls.CertFile;
+        return presentsOwn && pooler.Host == pooler.Keeper.Host ? config.Tls.CaFile : "";
     }
+
+    private bool PresentsExternal(PoolerSetup setup) =>
+        config.Certificate.IsExternal && setup.Setting("client_tls_cert_file") == config.Certificate.CertFile;
 
     [GeneratedRegex(@"^\S+ \S+ \S+ \[\d+\] WARNING C-\w+: (?<database>[^/]{0,63})/(?<role>.{0,128}?)@[^\s@]+ pooler error: (?<message>.*)")]
     private static partial Regex ErrorLine();

@@ -116,6 +116,7 @@ internal sealed class ProbeClient(string passwordFile, TimeProvider time) : IPro
             var address = new PgBouncerAddress(route.Host, route.Port)
             {
                 CaFile = route.CaFile,
+                CertifiedName = route.CertifiedName,
                 OnConnected = () =>
                 {
                     isConnected = true;

@@ -32,7 +32,7 @@ internal static class EtcdRolesCheck
             return await AreEnforcedAsync(client, cancellationToken)
                 ? [JudgeVersions(await EtcdVersions.ReadAsync(client.Options, health, cancellationToken))]
                 : [new(Name, CheckStatus.Warning, "every certificate that etcd accepts has full control of the cluster",
-                    "run Update-PgCluster, or create roles in etcd and enable its authentication")];
+                    "run Update-PgCluster; for an external etcd, or without a cluster directory, create roles and enable authentication")];
         }
         catch (PgClusterException e)
         {

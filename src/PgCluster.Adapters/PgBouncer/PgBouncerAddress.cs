@@ -12,6 +12,9 @@ internal sealed record PgBouncerAddress(string Host, int Port)
     /// <summary>The PEM file of the CA that verifies PgBouncer's certificate over TCP; empty to skip verification.</summary>
     public string CaFile { get; init; } = "";
 
+    /// <summary>The DNS name for which that certificate must be valid; null for <see cref="Host"/>.</summary>
+    public string? CertifiedName { get; init; }
+
     /// <summary>Called when the address has accepted a connection, before TLS and the login.</summary>
     public Action? OnConnected { get; init; }
 

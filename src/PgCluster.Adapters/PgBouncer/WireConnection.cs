@@ -68,7 +68,8 @@ internal sealed class WireConnection : IAsyncDisposable
         catch (TlsException exception) when (address.CaFile.Length > 0)
         {
             throw new IOException(
-                $"TLS is required, with a certificate for {address.Host} that is signed by {address.CaFile}: {exception.Message}",
+                $"TLS is required, with a certificate for {address.CertifiedName ?? address.Host} that is signed by {address.CaFile}: "
+                    + exception.Message,
                 exception);
         }
         catch (TlsException exception)
@@ -287,7 +288,7 @@ internal sealed class WireConnection : IAsyncDisposable
                 ? GrpcCertificates.ForClient(new GrpcTlsOptions(address.CaFile, null, null))
                 : new SslClientAuthenticationOptions { RemoteCertificateValidationCallback = (_, _, _, _) => true };
 #pragma warning restore CA5359
-            options.TargetHost = address.Host;
+            options.TargetHost = address.CertifiedName ?? address.Host;
             var secure = new SslStream(_stream, leaveInnerStreamOpen: false);
             _stream = secure;
             await secure.AuthenticateAsClientAsync(options, cancellationToken);

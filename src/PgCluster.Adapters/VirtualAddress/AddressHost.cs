@@ -137,8 +137,10 @@ internal sealed class AddressHost(ClusterConfig config, NodeConfig node, PoolerC
             return null;
         }
 
-        var why = await new ServedCertificates(config.Postgres.ConnectTimeout, time).WhyNotValidForAsync(local, Ip, cancellationToken);
-        return why is null ? null : $"the {Program}'s certificate {why} for the virtual address {Ip}";
+        // Applications verify an external certificate for a DNS name. Only without one must it name the address.
+        var name = config.Certificate is { IsExternal: true, Names: [var first, ..] } ? first : Ip;
+        var why = await new ServedCertificates(config.Postgres.ConnectTimeout, time).WhyNotValidForAsync(local, name, cancellationToken);
+        return why is null ? null : $"the {Program}'s certificate {why} for the virtual address {name}";
     }
 
     public async Task<ProbeResult> LogInAsync(CancellationToken cancellationToken)

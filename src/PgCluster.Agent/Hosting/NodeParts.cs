@@ -152,7 +152,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         Database = config.Postgres.Database,
         PassFile = config.Postgres.PasswordFile,
         ReplicationUser = config.Postgres.ReplicationUser,
-        Proof = ServerProof.Of(config.Postgres),
+        Proof = ServerProof.Of(config),
         ConnectTimeout = config.Postgres.ConnectTimeout,
         KeepWalLimit = config.Rejoin.KeepWalLimit,
         // Null turns backups off. A stanza without a name gets the name of the cluster.

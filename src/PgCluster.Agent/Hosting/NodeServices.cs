@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Clients;
@@ -127,6 +128,7 @@ internal sealed class NodeServices(
                 [
                     ("health probes", token => Health.RunAsync(token, attempt.Asked)), ("health consensus", Consensus.RunAsync),
                     ("callbacks", token => config.Agent.Callback.Count == 0 ? Task.CompletedTask : RunCallbacksAsync(node, token)),
+                    ("certificate renewal", token => WatchCertificateAsync(node, token)),
                     ("scheduled operations", beside ?? (_ => Task.CompletedTask)), .. Clients.Loops,
                 ],
                 stop.Token),
@@ -171,6 +173,24 @@ internal sealed class NodeServices(
         foreach (var listener in Listeners)
         {
             await listener.DisposeAsync();
+        }
+    }
+
+    private Task WatchCertificateAsync(AgentLoop node, CancellationToken cancellationToken)
+    {
+        var renewal = new CertificateRenewal(
+            config, CertificateExpiry.Postgres, new(self.Host, self.Port), time, logs.CreateLogger<CertificateRenewal>());
+        return renewal.RunAsync(ReloadAsync, cancellationToken);
+
+        Task ReloadAsync(CancellationToken token)
+        {
+            var postmaster = node.LastStatus is { PostmasterPid: > 0 and var pid } ? ProcessIdentity.Find(pid) : null;
+            if (postmaster?.Signal(UnixSignal.Hangup) != true)
+            {
+                throw new PgClusterException(Reason.PostgresUnavailable, "the agent has not found its postmaster");
+            }
+
+            return Task.CompletedTask;
         }
     }
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Agent.Clients;
 using PgCluster.Agent.Services;
@@ -6,6 +7,7 @@ using PgCluster.Agent.Sites;
 using PgCluster.Client;
 using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Node;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Poolers;
 using PgCluster.Protos.V1;
 
@@ -168,7 +170,12 @@ internal static partial class ProxyHost
             templateWatch.RunAsync(stop.Token),
             status.RunAsync(stop.Token, attempt.Asked),
             new LoopRunner(time, error => LogLoopFailed(log, error))
-                .RunAsync([("logins", logins.RunAsync), ("server version", WatchVersionAsync), .. clients.Loops], stop.Token),
+                .RunAsync(
+                    [
+                        ("logins", logins.RunAsync), ("server version", WatchVersionAsync), ("certificate renewal", WatchCertificateAsync),
+                        .. clients.Loops,
+                    ],
+                    stop.Token),
             snapshots.TrackAsync(OnManagerWarning, stop.Token),
             report.RunAsync(
                 () => Describe(pooler.Name, follower.State, templateWatch.Mistake ?? follower.State.Complaint, logins.Revision),
@@ -193,6 +200,19 @@ internal static partial class ProxyHost
 
         PrimaryKeyStream Track(IReadOnlyList<string> keys) =>
             new(store, keys, config.Proxy.PollInterval, config.Proxy.GetTimeout, time, logs.CreateLogger<PrimaryKeyStream>());
+
+        Task WatchCertificateAsync(CancellationToken token) =>
+            new CertificateRenewal(config, CertificateExpiry.PgBouncer, new(pooler.Host, pooler.Port), time, log)
+                .RunAsync(ReloadAsync, token);
+
+        // A reload could abort a server login, and with it the clients that wait for that login.
+        async Task ReloadAsync(CancellationToken token)
+        {
+            await spacing.WaitForTurnAsync(token);
+            await ServerLoginWait.RunAsync(console, config.Proxy.PoolerTimeout / 2, time, token);
+            await console.ReloadAsync(token);
+            spacing.NoteReload();
+        }
 
         Task WatchVersionAsync(CancellationToken token) =>
             ServerVersionWatch.RunAsync(Track(ServerVersionWatch.Keys).ReadAllAsync(token), console.ReconnectAsync, time, token);

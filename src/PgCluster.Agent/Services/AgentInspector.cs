@@ -34,7 +34,7 @@ internal static class AgentInspector
         [
             ("tls.ca_file", tls.CaFile), ("tls.cert_file", tls.CertFile), ("tls.key_file", tls.KeyFile),
             ("etcd.ca_file", etcd.CaFile), ("etcd.cert_file", etcd.CertFile), ("etcd.key_file", etcd.KeyFile),
-            ("etcd.password_file", etcd.PasswordFile), ("postgres.ca_file", postgres.CaFile),
+            ("etcd.password_file", etcd.PasswordFile), ("postgres.ca_file", config.ServerCaFile),
             ("postgres.password_file", postgres.PasswordFile),
             ("postgres.bin_directory", postgres.BinDirectory.Length == 0 ? "" : PostgresBinaries.Find(null, postgres.BinDirectory)),
         ];

@@ -33,11 +33,17 @@ internal sealed class DiagnosticsService(
         var served = await Task.WhenAll(poolers.Select(p => (Program: CertificateExpiry.PgBouncer, p.Config.Host, p.Config.Port))
             .Concat(node is null ? [] : [(Program: CertificateExpiry.Postgres, node.Host, node.Port)])
             .Select(port => ports.OfPostgresAsync(port.Program, new(port.Host, port.Port), context.CancellationToken)));
+        List<CertificateExpiry> found = [.. CertificateFiles.Read(config), .. served.OfType<CertificateExpiry>()];
+        if (config.Certificate.IsExternal)
+        {
+            found.Add(CertificateFiles.ReadExternal(config, node?.Name ?? poolers[0].Config.Name, found, time.GetUtcNow()));
+        }
+
         return new()
         {
             Files =
             {
-                CertificateFiles.Read(config).Concat(served.OfType<CertificateExpiry>()).Select(
+                found.Select(
                     f => new CertificateFile { Option = f.Option, ExpiresUnixMs = f.At.ToUnixTimeMilliseconds(), Problem = f.Problem })
             },
         };

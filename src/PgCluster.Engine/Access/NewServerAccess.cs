@@ -11,8 +11,9 @@ internal static class NewServerAccess
     /// <summary>True when SQL roles have passwords, that is, when postgres.password_file is set.</summary>
     public static bool HasPasswords(ClusterConfig config) => config.Postgres.PasswordFile.Length > 0;
 
-    /// <summary>True when the nodes verify each other's servers, which then use the agents' certificates from their first start.</summary>
-    public static bool HasTls(ClusterConfig config) => config.Tls.Enabled && config.Postgres.CaFile.Length > 0;
+    /// <summary>True when the servers present a certificate from their first start: an external one, or that of their agents.</summary>
+    public static bool HasTls(ClusterConfig config) =>
+        config.Certificate.IsExternal || (config.Tls.Enabled && config.Postgres.CaFile.Length > 0);
 
     /// <summary>The lines for postgres.allow_from, which PgBouncer reads in the same way.</summary>
     public static IEnumerable<string> OfApplications(ClusterConfig config, bool tls) =>

@@ -11,10 +11,14 @@ internal sealed record ClusterConfig
     /// <summary>The software that starts and promotes the servers.</summary>
     public ClusterManager Manager { get; init; } = ClusterManager.Native;
 
+    public OwnershipConfig Ownership { get; init; } = new();
+
     public EtcdConfig Etcd { get; init; } = new();
 
     /// <summary>The certificates for mutual TLS with the agents.</summary>
     public TlsConfig Tls { get; init; } = new();
+
+    public CertificateConfig Certificate { get; init; } = new();
 
     /// <summary>The settings shared by all PostgreSQL servers.</summary>
     public PostgresConfig Postgres { get; init; } = new();
@@ -61,6 +65,17 @@ internal sealed record ClusterConfig
 
     /// <summary>True when the agents replace a lost primary automatically.</summary>
     public bool HoldsElections => Manager.Has(ManagerCapability.Elections) && Failover.Mode == FailoverMode.Automatic && Nodes.Count > 1;
+
+    /// <summary>The files of the certificate that the servers and poolers present, and the CA with which applications verify it.</summary>
+    internal (string CertFile, string KeyFile, string CaFile) Presented => Certificate.IsExternal
+        ? (Certificate.CertFile, Certificate.KeyFile, Certificate.CaFile)
+        : (Tls.CertFile, Tls.KeyFile, Tls.CaFile);
+
+    /// <summary>The CA with which the cluster's own programs verify a server; empty if they do not.</summary>
+    internal string ServerCaFile => Postgres.CaFile.Length > 0 && Certificate.IsExternal ? Certificate.CaFile : Postgres.CaFile;
+
+    /// <summary>Those programs connect to addresses, for which other CAs do not issue certificates.</summary>
+    internal string ServerSslMode => Certificate.IsExternal ? "verify-ca" : "verify-full";
 
     /// <summary>The hosts from which the poolers connect. A pooler beside a node may listen on loopback only.</summary>
     internal IEnumerable<string> PoolerHosts =>

@@ -12,10 +12,16 @@ internal static class ConfigRules
     {
         var etcd = config.Etcd;
         var tls = config.Tls;
+        var certificate = config.Certificate;
         return
         [
             .. AllOrNone(("tls.ca_file", tls.CaFile), ("tls.cert_file", tls.CertFile), ("tls.key_file", tls.KeyFile)),
             .. Operators(tls),
+            .. AllOrNone(
+                ("certificate.cert_file", certificate.CertFile), ("certificate.key_file", certificate.KeyFile),
+                ("certificate.ca_file", certificate.CaFile)),
+            .. certificate.Check(config),
+            .. config.Ownership.Check(etcd),
             .. AllOrNone(("etcd.cert_file", etcd.CertFile), ("etcd.key_file", etcd.KeyFile)),
             .. AllOrNone(("etcd.user", etcd.User), ("etcd.password_file", etcd.PasswordFile)),
             .. AllOrNone(("patroni.cert_file", config.Patroni.CertFile), ("patroni.key_file", config.Patroni.KeyFile)),

@@ -36,6 +36,7 @@ internal static class ConfigSchema
                 "Cluster manager that starts, stops and promotes PostgreSQL. native: the PgCluster agents. pacemaker: Pacemaker. "
                 + "patroni: Patroni, without agents or etcd." },
         },
+        OwnershipConfig.Section(),
         new TableSection<EtcdConfig>("etcd",
             "Connection to etcd and the names of the keys.",
             c => c.Etcd, (c, s) => c with { Etcd = s })
@@ -84,6 +85,7 @@ internal static class ConfigSchema
             { "limit_proxies", TrueOrFalse, t => t.LimitProxies, (t, v) => t with { LimitProxies = v },
                 "Let the certificate of a pooler without a node only read the status and the logins. Requires tls.operators." },
         },
+        CertificateConfig.Section(),
         new TableSection<PostgresConfig>("postgres",
             "Settings for all PostgreSQL servers of the cluster.",
             c => c.Postgres, (c, s) => c with { Postgres = s })

@@ -8,6 +8,8 @@ namespace PgCluster.Hosts;
 internal sealed record ClusterBlueprint(
     string Name, string Database, int PostgresVersion, IReadOnlyList<string> AllowFrom, IReadOnlyList<PlannedNode> Nodes, bool IsAdopted)
 {
+    public const string Heading = "# Edit this file on the workstation, and run Update-PgCluster. Relative paths start at its directory.";
+
     /// <summary>The name in the workstation's certificate.</summary>
     public const string Operator = "operator";
 
@@ -18,6 +20,9 @@ internal sealed record ClusterBlueprint(
 
     public const int PostgresPort = 5432;
     public const int PoolerPort = 6432;
+
+    /// <summary>An external program gets no defaults. The tables that record it come from another source.</summary>
+    public OwnershipConfig Ownership { get; init; } = new();
 
     public WitnessConfig? Witness { get; init; }
 
@@ -61,16 +66,10 @@ internal sealed record ClusterBlueprint(
               ca_file = "tls/ca.pem"
               """;
         return $"""
-            # Edit this file on the workstation, and run Update-PgCluster. Relative paths start at its directory.
+            {Heading}
             [cluster]
             name = {TomlText.Quote(Name)}
-
-            [etcd]
-            endpoints = {ConfigDocument.List(EtcdEndpoints())}
-            ca_file = "etcd/ca.pem"
-            cert_file = "etcd/host.pem"
-            key_file = "etcd/host.key"
-
+            {(Ownership.OwnsEtcd ? EtcdTable() : "")}
             [tls]
             ca_file = "tls/ca.pem"
             cert_file = "tls/host.pem"
@@ -110,6 +109,16 @@ internal sealed record ClusterBlueprint(
 
         """;
 
+    private string EtcdTable() => $"""
+
+        [etcd]
+        endpoints = {ConfigDocument.List(EtcdEndpoints())}
+        ca_file = "etcd/ca.pem"
+        cert_file = "etcd/host.pem"
+        key_file = "etcd/host.key"
+
+        """;
+
     /// <summary>The members are the witness, and as many of the first nodes as are needed.</summary>
     private IEnumerable<string> EtcdEndpoints()
     {
@@ -123,8 +132,10 @@ internal sealed record ClusterBlueprint(
     {
         // A single server is adopted in order to move it to new hosts, which form another site.
         var site = Nodes.Count == 1 ? $"site = \"{SiteConfig.Origin}\"\n" : "";
-        var nodes = string.Concat(Nodes.Select(node => node.ToToml() + site + PoolerBeside(node.Name, node.Address)));
+        var nodes = string.Concat(Nodes.Select(node => node.ToToml() + site + PoolerOf(node)));
         return Witness is null ? nodes : nodes + WitnessTable(Witness);
+
+        string PoolerOf(PlannedNode node) => Ownership.OwnsPoolers ? PoolerBeside(node.Name, node.Address) : "";
     }
 
     private string FeatureTables()

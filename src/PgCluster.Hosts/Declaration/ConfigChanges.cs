@@ -49,6 +49,7 @@ internal static class ConfigChanges
     [
         ("cluster.name", host.Config.Name), ("cluster.manager", host.Config.Manager), ("etcd.namespace", host.Config.Etcd.Namespace),
         ("etcd.primary_key", host.Config.Etcd.PrimaryKey), ("etcd.peer_port", host.Config.Etcd.PeerPort), ("nodes.port", host.Node?.Port),
+        ("ownership.etcd", host.Config.Ownership.Etcd.ToString().ToLowerInvariant()),
         ("nodes.data_directory", host.Node?.DataDirectory), ("nodes.site", host.Node?.Site),
         ("poolers.name", host.Pooler?.Name), ("poolers.port", host.Pooler?.Port), ("poolers.config_file", host.Pooler?.ConfigFile),
         ("poolers.template_file", host.Pooler?.TemplateFile), ("poolers.socket_directory", host.Pooler?.SocketDirectory),

@@ -55,6 +55,8 @@ internal sealed partial record ConfigDocument(string Text, string File)
         ? Edit(table => IsOf(host, table) ? FinalComments().Match(table).Value : table)
         : throw Unsupported($"the table of {host}");
 
+    public ConfigDocument WithoutTable(string section) => Edit(table => NameOf(table) == section ? "" : table);
+
     /// <summary>Gives a host, its pooler and its endpoint of etcd another address.</summary>
     /// <remarks>
     /// The address is replaced only as a whole value or as the host of one: after a quote, slash or bracket, and before a quote, bracket or

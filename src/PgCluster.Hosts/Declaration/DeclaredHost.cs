@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Sites;
 
 namespace PgCluster.Hosts;
@@ -72,8 +73,8 @@ internal sealed class DeclaredHost(HostRoles host, HostOrder order, IHostFiles p
         }
     }
 
-    /// <summary>Null for a host without a pooler.</summary>
-    public DeclaredPooler? Pooler => host.Pooler is { } pooler ? new(host, pooler, order, present) : null;
+    /// <summary>Null for a host without a pooler, or with an external one.</summary>
+    public DeclaredPooler? Pooler => host.OwnPooler is { } pooler ? new(host, pooler, order, present) : null;
 
     public static DeclaredFile EtcdDropIn => DeclaredFile.DropIn(HostRoles.EtcdUnit, HostTexts.EtcdUnit);
 
@@ -95,7 +96,7 @@ internal sealed class DeclaredHost(HostRoles host, HostOrder order, IHostFiles p
             yield return EtcdDropIn;
         }
 
-        if (host.Pooler is not null)
+        if (host.OwnPooler is not null)
         {
             // With two sites, PgBouncer starts only when "pgcluster pooler-gate" allows it for the host's site. A host at neither site has
             // "" as its site, and starts PgBouncer without that check.
@@ -110,7 +111,7 @@ internal sealed class DeclaredHost(HostRoles host, HostOrder order, IHostFiles p
     public IEnumerable<DeclaredFile> Copies(string? serverFolder)
     {
         var inherited = order.Inherited
-            .Where(file => !present.Exists(file.Path))
+            .Where(file => !present.Exists(file.Path) || IsSampleOfBackups(file.Path))
             .ExceptBy(order.Files.Select(file => file.Path), file => file.Path)
             .ToList();
 
@@ -125,7 +126,8 @@ internal sealed class DeclaredHost(HostRoles host, HostOrder order, IHostFiles p
         {
             if (serverFolder is not null && file.Path.StartsWith(serverFolder, StringComparison.Ordinal))
             {
-                yield return new(file.Path, file.Content, FileOwner.Daemons) { IsPublic = !file.IsSecret };
+                var content = ListenAddresses.InCopy(file.Content, host.Address);
+                yield return new(file.Path, content, FileOwner.Daemons) { IsPublic = !file.IsSecret };
             }
         }
     }
@@ -139,4 +141,9 @@ internal sealed class DeclaredHost(HostRoles host, HostOrder order, IHostFiles p
 
         return file.IsSecret ? FileOwner.Daemons : FileOwner.Root;
     }
+
+    /// <summary>True for a backup.config_file without any stanza, such as the one that pgBackRest's package has just installed.</summary>
+    private bool IsSampleOfBackups(string path) => path == host.Config.Backup.ConfigFile && present.Read(path)
+        .Split('\n', StringSplitOptions.TrimEntries)
+        .All(line => !line.StartsWith('[') || line.StartsWith("[global", StringComparison.Ordinal));
 }

@@ -33,6 +33,9 @@ internal sealed partial class DeclaredPooler(HostRoles host, PoolerConfig pooler
 
     private ClusterConfig Config => host.Config;
 
+    private TemplateCertificates Certificates =>
+        new(HostRoles.Parse(present.Read(HostTexts.ConfigFile), host.Name)?.Config ?? Config, Config);
+
     private string OwnTemplate => present.Read(pooler.TemplateFile);
 
     /// <summary>
@@ -77,14 +80,15 @@ internal sealed partial class DeclaredPooler(HostRoles host, PoolerConfig pooler
         }
     }
 
-    /// <summary>The template; null if the host keeps the one that an administrator has edited.</summary>
+    /// <summary>The template; null if the host keeps, unchanged, the one that an administrator has edited.</summary>
     /// <param name="version">PgBouncer's version.</param>
     /// <param name="isConverted">True if an earlier change of the plan makes the pooler follow the server.</param>
     public DeclaredFile? Template(string version, bool isConverted = false)
     {
         if (HasTemplate && !IsGenerated)
         {
-            return null;
+            var adapted = Certificates.Adapt(OwnTemplate);
+            return adapted == OwnTemplate ? null : Own(pooler.TemplateFile, adapted);
         }
 
         var source = HasTemplate ? OwnTemplate : FindModel();
@@ -153,6 +157,9 @@ internal sealed partial class DeclaredPooler(HostRoles host, PoolerConfig pooler
                 "set postgres.allow_from to the networks of the applications", Reason.InvalidConfiguration);
         }
     }
+
+    /// <summary>Null unless an edited template would reject the servers' new certificate.</summary>
+    public PreflightCheck? CheckCertificates() => IsGenerated ? null : Certificates.Check(OwnTemplate, pooler);
 
     /// <summary>Warns of a pooler that should follow the server, but whose files cannot be changed.</summary>
     public IEnumerable<PreflightCheck> CheckFollowing()

@@ -18,6 +18,12 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
     /// <summary>The pooler beside this node, or the separate pooler with this host's name; null if there is none.</summary>
     public PoolerConfig? Pooler => Config.Poolers.FirstOrDefault(pooler => (Node is null ? pooler.Name : pooler.Node) == Name);
 
+    /// <summary>The pooler, if PgCluster installs and configures its PgBouncer. An external one gets only a proxy.</summary>
+    public PoolerConfig? OwnPooler => Config.Ownership.OwnsPoolers ? Pooler : null;
+
+    /// <summary>The DNS names under which applications reach this host.</summary>
+    public IReadOnlyList<string> DnsNames => Kind == HostKind.Witness ? [] : Config.Certificate.NamesOf(Name);
+
     public HostKind Kind
     {
         get
@@ -56,7 +62,7 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
 
     public VirtualAddressConfig VirtualAddress => Config.AtSite(Site).VirtualAddress;
 
-    public bool MayHoldAddress => VirtualAddress.IsEnabled && Node is not null && Pooler is not null;
+    public bool MayHoldAddress => VirtualAddress.IsEnabled && Node is not null && (Pooler is not null || VirtualAddress.IsOnPrimary);
 
     /// <summary>The node's data directory, and its WAL directory if it declares one.</summary>
     public IReadOnlyList<string> ServerDirectories =>
@@ -74,7 +80,7 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
                 ("nodes.http", Node?.Http.Port),
                 ("nodes.status", Node?.Status?.Port),
                 ("nodes.pgcm", Node?.Pgcm?.Port),
-                ("poolers.port", Pooler?.Port),
+                ("poolers.port", OwnPooler?.Port),
                 ("poolers.keeper", Node is null ? Pooler?.Keeper.Port : null),
                 ("poolers.http", Pooler?.Http?.Port),
                 ("poolers.status", Pooler?.Status?.Port),
@@ -121,7 +127,7 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
                 units.Add(EtcdUnit);
             }
 
-            if (Pooler is not null)
+            if (OwnPooler is not null)
             {
                 units.Add(PoolerUnit);
             }
@@ -145,6 +151,13 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
             var backup = Config.Backup;
             List<string> nonSecret = [tls.CaFile, tls.CertFile, etcd.CaFile, etcd.CertFile, Config.Postgres.CaFile, Pooler?.CaFile ?? ""];
             List<string> secret = [tls.KeyFile, etcd.KeyFile, etcd.PasswordFile, Pooler?.PasswordFile ?? ""];
+            nonSecret.Add(Config.Certificate.CaFile);
+            if (Kind != HostKind.Witness)
+            {
+                nonSecret.Add(Config.Certificate.CertFile);
+                secret.Add(Config.Certificate.KeyFile);
+            }
+
             if (Node is not null)
             {
                 nonSecret.Add(backup.S3CaFile);

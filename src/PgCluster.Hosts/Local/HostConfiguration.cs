@@ -60,8 +60,8 @@ internal sealed class HostConfiguration(HostPlan plan)
     }
 
     /// <summary>
-    /// The files whose change requires a reload of a daemon. The program counts, because a reload also replaces it. The password file does
-    /// not, because it is read for each connection.
+    /// The files whose change requires a reload of a daemon. The program counts, because a reload also replaces it. The password file and
+    /// an external certificate do not, because the daemons read them for each use.
     /// </summary>
     private LoadedFiles FilesOfDaemon(string unit)
     {
@@ -71,7 +71,8 @@ internal sealed class HostConfiguration(HostPlan plan)
             files.Add(pooler.TemplateFile);
         }
 
-        files.AddRange(Host.Files.Select(file => file.Path).Except([Host.Config.Postgres.PasswordFile]));
+        string[] readForEachUse = [Host.Config.Postgres.PasswordFile, Host.Config.Certificate.CertFile, Host.Config.Certificate.KeyFile];
+        files.AddRange(Host.Files.Select(file => file.Path).Except(readForEachUse));
         return new(unit, files) { Version = Invariant($"{File.GetLastWriteTimeUtc(HostTexts.Program):o}") };
     }
 
@@ -167,13 +168,19 @@ internal sealed class HostConfiguration(HostPlan plan)
 
     private async Task PlanServerReloadsAsync(CancellationToken cancellationToken)
     {
-        string[] files = [Host.Config.Tls.CaFile, Host.Config.Tls.CertFile, Host.Config.Tls.KeyFile];
+        var (tls, external) = (Host.Config.Tls, Host.Config.Certificate);
+        List<string> files = [tls.CaFile, tls.CertFile, tls.KeyFile];
+        if (external.IsExternal)
+        {
+            files.AddRange(external.CaFile, external.CertFile, external.KeyFile);
+        }
+
         if (Host.Node is not null)
         {
             PlanReload("PostgreSQL", new("postgresql", files), new LocalServer(plan).ReloadAsync);
         }
 
-        if (Host.Pooler is not null)
+        if (Host.OwnPooler is not null)
         {
             await PlanReloadAsync(HostRoles.PoolerUnit, new(HostRoles.PoolerUnit, files), cancellationToken);
         }

@@ -45,11 +45,24 @@ internal static class HostExport
         var etcd = plan.Host.Config.Etcd;
         var tls = plan.Host.Config.Tls;
         using var identity = FileSystemIdentity.Of(plan.Account);
-        string?[] folders = [ServerFolder(plan.Host), Path.GetDirectoryName(plan.Host.Pooler?.ConfigFile)];
+        string?[] folders = [ServerFolder(plan.Host), Path.GetDirectoryName(plan.Host.OwnPooler?.ConfigFile)];
         var inFolders = folders.OfType<string>().Where(Directory.Exists)
             .SelectMany(folder => Directory.GetFileSystemEntries(folder, "*", new EnumerationOptions { RecurseSubdirectories = true }));
         string[] paths = [.. inFolders, .. plan.Host.Files.Select(file => file.Path), HostTexts.ConfigFile];
-        string[] ownIdentity = [tls.CertFile, tls.KeyFile, etcd.CertFile, etcd.KeyFile];
+        List<string> ownIdentity = [tls.CertFile, tls.KeyFile];
+
+        // All hosts share the login to an external etcd. An external certificate outside PgCluster's folder is this host's alone.
+        if (plan.Host.Config.Ownership.OwnsEtcd)
+        {
+            ownIdentity.AddRange(etcd.CertFile, etcd.KeyFile);
+        }
+
+        var external = plan.Host.Config.Certificate;
+        if (!external.CertFile.StartsWith(HostTexts.Folder + "/", StringComparison.Ordinal))
+        {
+            ownIdentity.AddRange(external.CertFile, external.KeyFile);
+        }
+
         return [.. paths.Except(ownIdentity).Select(Copy).OfType<FileCopy>()];
     }
 

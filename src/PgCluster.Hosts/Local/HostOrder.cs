@@ -79,6 +79,9 @@ internal sealed record HostOrder(HostTask Task, string Name, string? Config)
 
     public bool RemovesData { get; init; }
 
+    /// <summary>True to uninstall from a node whose server still belongs to another manager, and keeps running.</summary>
+    public bool KeepsServer { get; init; }
+
     /// <summary>True to keep the files that a kept data directory refers to.</summary>
     public bool KeepsSecrets { get; init; }
 

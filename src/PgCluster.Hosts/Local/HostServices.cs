@@ -69,7 +69,7 @@ internal sealed class HostServices(HostPlan plan)
     private async Task StartAsync(CancellationToken cancellationToken)
     {
         // The daemons' user must own PgBouncer's folder, because the proxy replaces the configuration with a new file in that folder.
-        if (Host.Pooler is { } pooler)
+        if (Host.OwnPooler is { } pooler)
         {
             var folder = Path.GetDirectoryName(pooler.ConfigFile)!;
             using var identity = FileSystemIdentity.At(folder, plan.Account);

@@ -1,4 +1,5 @@
 using System.Net.NetworkInformation;
+using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Hosts;
@@ -8,7 +9,13 @@ internal static class HostValidation
 {
     public static async Task<IEnumerable<PreflightCheck>> RunAsync(HostPlan plan, CancellationToken cancellationToken)
     {
-        List<PreflightCheck?> checks = [Files(plan, plan.Host.Files.Select(file => file.Path))];
+        List<PreflightCheck?> checks = [Files(plan, plan.Host.Files.Select(file => file.Path)), FindUnusableKey(plan)];
+        if (plan.Host is { Pooler: { } external, OwnPooler: null } && !File.Exists(external.TemplateFile))
+        {
+            checks.Add(new("Files", CheckStatus.Failed, $"the external pooler {external.Name} has no template {external.TemplateFile}",
+                "create it as in Get-Help about_PgGuide_configure, or remove the pooler from [[poolers]]", Reason.InvalidConfiguration));
+        }
+
         if (!plan.Order.IsNewCluster && plan.Before is { } before)
         {
             checks.AddRange(ConfigChanges.Check(before, plan.Host, plan.ChangesAddress));
@@ -40,6 +47,37 @@ internal static class HostValidation
         return new("Files", CheckStatus.Passed, "all configured certificate and password files exist");
     }
 
+    /// <summary>Checks the key of an external certificate that another tool keeps on this host.</summary>
+    private static PreflightCheck? FindUnusableKey(HostPlan plan)
+    {
+        var files = plan.Host.Config.Certificate;
+        var isKeptHere = plan.Host.Kind != HostKind.Witness && plan.Order.FindContent(files.KeyFile) is null && File.Exists(files.KeyFile);
+        if (!isKeptHere || OsAccount.Find(plan.Host.Account) is not { } user)
+        {
+            return null;
+        }
+
+        var isTooOpen = PasswordFile.IsOpenToOthers(files.KeyFile) && !IsForGroupOfRoot(files.KeyFile);
+        if (isTooOpen || !PathAccess.CanRead(files.KeyFile, user))
+        {
+            return CertificateChecks.Failed(
+                $"PostgreSQL on {plan.Host.Name} would refuse the permissions of {files.KeyFile}",
+                "give the file to postgres with the mode 0600, or to root and a group of postgres with the mode 0640");
+        }
+
+        return ExternalCertificate.ThumbprintOf(plan.Wanted(files.CertFile), HostFile.Read(files.KeyFile)) is not null
+            ? null
+            : CertificateChecks.Failed(
+                $"{files.KeyFile} on {plan.Host.Name} is encrypted, or does not belong to {files.CertFile}", "correct those files");
+    }
+
+    private static bool IsForGroupOfRoot(string file)
+    {
+        const UnixFileMode Allowed = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
+        var target = RealPath.Of(file);
+        return !OperatingSystem.IsWindows() && OsAccount.OwnerOf(target) == 0 && (File.GetUnixFileMode(target) & ~Allowed) == 0;
+    }
+
     /// <summary>Checks the ports that a change gives to the daemons. etcd's ports change only with its members.</summary>
     private static IEnumerable<PreflightCheck> FindTakenPorts(HostRoles before, HostRoles after)
     {
@@ -53,14 +91,15 @@ internal static class HostValidation
 
     private static PreflightCheck? FindReleasedAddress(HostRoles before, HostRoles after)
     {
-        if (!before.MayHoldAddress || before.VirtualAddress.Ip == after.VirtualAddress.Ip)
+        var (old, now) = (before.VirtualAddress, after.VirtualAddress);
+        if (!before.MayHoldAddress || (old.Ip, old.Follows) == (now.Ip, now.Follows))
         {
             return null;
         }
 
+        var list = old.IsOnPrimary ? "the list of servers" : "the list of poolers (Get-PgConnectionString -Pooler)";
         return new("VirtualAddress", CheckStatus.Warning,
-            $"the virtual address {before.VirtualAddress.Ip} will be released, which disconnects its clients",
-            "first give those clients the list of poolers (Get-PgConnectionString -Pooler)");
+            $"the virtual address {old.Ip} will be released, which disconnects its clients", $"first give those clients {list}");
     }
 
     private static PreflightCheck? FindChangedPassphrase(HostPlan plan, BackupConfig before)

@@ -40,7 +40,7 @@ internal sealed class LocalServer(HostPlan plan)
 
     public async Task<string> QueryAsync(string sql, CancellationToken cancellationToken)
     {
-        string[] connection = ["-h", HostPlatform.Paths.SocketDirectory, "-p", Invariant($"{Node.Port}"), "-d", "postgres"];
+        string[] connection = ["-h", FindSocketDirectory(), "-p", Invariant($"{Node.Port}"), "-d", "postgres"];
         var command = new ProgramCommand(Program("psql"), ["-XAtqw", "-v", "ON_ERROR_STOP=1", .. connection])
         {
             Account = plan.Account,
@@ -65,6 +65,15 @@ internal sealed class LocalServer(HostPlan plan)
         }
 
         return true;
+    }
+
+    /// <summary>Line 5 of postmaster.pid has the running server's directory, which may be relative to the data directory.</summary>
+    private string FindSocketDirectory()
+    {
+        var lines = DurableFile.ReadOrEmpty(Path.Combine(Node.DataDirectory, "postmaster.pid"), plan.Account).Split('\n');
+        return lines is [_, _, _, _, { Length: > 0 } directory, ..]
+            ? Path.Combine(Node.DataDirectory, directory)
+            : HostPlatform.Paths.SocketDirectory;
     }
 
     private async Task IfRunningAsync(ProgramCommand command, CancellationToken cancellationToken)

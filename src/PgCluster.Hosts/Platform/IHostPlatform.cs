@@ -24,6 +24,12 @@ internal interface IHostPlatform
 
     bool Supports(HostSurvey host);
 
+    /// <summary>The file that vip-manager reads without --config.</summary>
+    string VipManagerFile { get; }
+
+    /// <summary>True for a file or directory that exists once PostgreSQL's packages are installed.</summary>
+    bool IsCreatedByPackages(string path);
+
     /// <summary>The packages that the roles of a host need, besides PostgreSQL and PgCluster.</summary>
     IReadOnlyList<string> PackagesOf(HostRoles host);
 

@@ -35,7 +35,7 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
     /// <summary>True for an exported credential, or a copy of a host's /etc/pgcluster. Neither has a key of a CA.</summary>
     public bool IsCredential => !Authorities.Exist && Holder is not null && In().TrimEnd('/') != HostTexts.Folder;
 
-    public ClusterAuthorities Authorities { get; } = new(path, time);
+    public ClusterAuthorities Authorities => field ??= new(path, () => Config.Ownership.OwnsEtcd, time);
 
     public DirectoryRevisions Revisions => new(this);
 
@@ -85,7 +85,7 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
     private string TargetsFile => In("ssh-targets");
 
     /// <summary>True for the relative path of a certificate or of the password file, which the commands create themselves.</summary>
-    public static bool IsGenerated(string name) => IsCertificate(name) || name == "pgpass";
+    public static bool IsGenerated(string name, ClusterConfig config) => IsCertificate(name, config) || name == "pgpass";
 
     public static string NewSecret() => RandomNumberGenerator.GetHexString(32);
 
@@ -113,6 +113,14 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
         _saved = Document.Text;
         PrivateFiles.Write(ConfigFile, _saved);
         Revisions.Record();
+    }
+
+    /// <summary>Discards the drafts, and reads what another operation has saved.</summary>
+    public void Reload()
+    {
+        _drafts.Clear();
+        _saved = PrivateFiles.Read(ConfigFile);
+        Document = new(_saved, ConfigFile);
     }
 
     public void RenewCertificates()
@@ -179,12 +187,18 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
             .FirstOrDefault(name => !name.Split('/').Contains(".."));
     }
 
+    /// <summary>The path that a file of the configuration has on the hosts.</summary>
+    public string OnHosts(string file) => NameOf(file) is { } name ? $"{HostTexts.Folder}/{name}" : file;
+
+    /// <summary>The content of a file of the configuration; empty if only the hosts have it.</summary>
+    public string ContentOf(string file) => NameOf(file) is { } name ? Read(In(name)) : "";
+
     /// <summary>The files of this directory that the configuration names for a host, without its certificates.</summary>
     public IEnumerable<FileCopy> FilesOf(HostRoles host)
     {
         foreach (var (file, isSecret) in host.Files)
         {
-            if (NameOf(file) is not { } name || IsCertificate(name))
+            if (NameOf(file) is not { } name || IsCertificate(name, host.Config))
             {
                 continue;
             }
@@ -230,8 +244,12 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
         Read(file).Split('\n').Select(line => line.Split('#')[0].Trim()).Where(line => line.Length > 0);
 
     /// <summary>True for this directory's own certificate files, and for the key of a CA. Neither is ever copied to a host.</summary>
-    private static bool IsCertificate(string name) =>
-        name.Split('/') is ["tls" or "etcd", "ca.pem" or "host.pem" or "host.key"] or [_, "ca.key"];
+    private static bool IsCertificate(string name, ClusterConfig config) => name.Split('/') switch
+    {
+        ["tls", "ca.pem" or "host.pem" or "host.key"] or [_, "ca.key"] => true,
+        ["etcd", "ca.pem" or "host.pem" or "host.key"] => config.Ownership.OwnsEtcd,
+        _ => false,
+    };
 
     private (string Name, CredentialRole) ParseReader(string line)
     {

@@ -59,6 +59,29 @@ internal sealed class ClusterTasks(ClusterFolder folder, HostRequest request, Ti
             : await cluster.PrepareAsync(new InitializeRequest { New = isNew, Why = request.Why, Actor = request.Actor }, token),
         token);
 
+    /// <summary>Waits until only the former manager keeps the agents from adopting the servers.</summary>
+    public Task CheckAdoptionAsync(CancellationToken token) => time.UntilAsync(SettleTimeout, () => UseAsync(async cluster =>
+    {
+        if (await cluster.IsInitializedAsync(token))
+        {
+            return null;
+        }
+
+        var adoption = await cluster.PrepareAsync(new InitializeRequest { Why = request.Why, Actor = request.Actor }, token);
+        var failed = adoption.Plan.Checks.FirstOrDefault(check => check is { Status: CheckStatus.Failed, Name: not "NoOtherManager" });
+        return failed is null ? null : new PgClusterException(failed.Reason, failed.InOneLine());
+    }), token);
+
+    /// <summary>Records the settings and the access rules that the servers have now as those of the cluster.</summary>
+    public Task ImportRunningAsync(CancellationToken token) => RunAsync(
+        async cluster => await cluster.PrepareAsync(
+            new SettingsRequest
+            {
+                Values = new Dictionary<string, string?>(), AddRules = [], NoRestart = true, Why = request.Why, Actor = request.Actor,
+            },
+            token),
+        token);
+
     public Task SetAsync(Dictionary<string, string?> values, CancellationToken token) => RunAsync(
         async cluster => await cluster.PrepareAsync(
             new SettingsRequest { Values = values, NoRestart = true, Why = request.Why, Actor = request.Actor }, token),

@@ -6,13 +6,23 @@ internal static class FolderChecks
     public static IEnumerable<PreflightCheck> Layout(ClusterFolder folder)
     {
         var config = folder.Config;
-        (string Option, string File, string Expected)[] files =
+        List<(string Option, string File, string Expected)> files =
         [
             ("tls.ca_file", config.Tls.CaFile, "tls/ca.pem"), ("tls.cert_file", config.Tls.CertFile, "tls/host.pem"),
-            ("tls.key_file", config.Tls.KeyFile, "tls/host.key"), ("etcd.ca_file", config.Etcd.CaFile, "etcd/ca.pem"),
-            ("etcd.cert_file", config.Etcd.CertFile, "etcd/host.pem"), ("etcd.key_file", config.Etcd.KeyFile, "etcd/host.key"),
-            ("postgres.password_file", config.Postgres.PasswordFile, "pgpass"),
+            ("tls.key_file", config.Tls.KeyFile, "tls/host.key"), ("postgres.password_file", config.Postgres.PasswordFile, "pgpass"),
         ];
+        if (config.Ownership.OwnsEtcd)
+        {
+            files.AddRange(
+                ("etcd.ca_file", config.Etcd.CaFile, "etcd/ca.pem"), ("etcd.cert_file", config.Etcd.CertFile, "etcd/host.pem"),
+                ("etcd.key_file", config.Etcd.KeyFile, "etcd/host.key"));
+        }
+
+        foreach (var check in SharedFiles(folder))
+        {
+            yield return check;
+        }
+
         foreach (var (option, _, expected) in files.Where(file => folder.NameOf(file.File) != file.Expected))
         {
             yield return Failed($"{option} does not name the file that PgCluster maintains", $"set it to {TomlText.Quote(expected)}");
@@ -24,7 +34,8 @@ internal static class FolderChecks
         }
 
         var addresses = HostRoles.All(config).Select(host => host.Address);
-        if (EtcdPlacement.Current(config).Count == 0 && config.Etcd.Endpoints.Any(url => addresses.Contains(new Uri(url).DnsSafeHost)))
+        var lacksMembers = config.Ownership.OwnsEtcd && EtcdPlacement.Current(config).Count == 0;
+        if (lacksMembers && config.Etcd.Endpoints.Any(url => addresses.Contains(new Uri(url).DnsSafeHost)))
         {
             yield return Failed("only some of etcd.endpoints are on nodes or witnesses",
                 "restore the table of that host, or remove the endpoint of a lost host and run Repair-PgCluster");
@@ -34,6 +45,27 @@ internal static class FolderChecks
             HostRoles.All(config).Select(host => (host.Name, host.Address)), folder.Readers.Keys.Union(config.Tls.Operators)))
         {
             yield return check with { Remedy = "give each host, operator and reader a name of its own" };
+        }
+    }
+
+    /// <summary>Checks the files that the workstation needs as well as the hosts. They must be in the directory.</summary>
+    public static IEnumerable<PreflightCheck> SharedFiles(ClusterFolder folder)
+    {
+        var config = folder.Config;
+        List<(string Option, string File)> files = [("certificate.ca_file", config.Certificate.CaFile)];
+        if (!config.Ownership.OwnsEtcd)
+        {
+            files.AddRange(ExternalStore.FilesOf(config.Etcd));
+        }
+
+        foreach (var (option, file) in files.Where(one => one.File.Length > 0))
+        {
+            var isRelative = folder.NameOf(file) is { } name && folder.In(name) == file && !ClusterFolder.IsGenerated(name, config);
+            if (!isRelative || folder.ContentOf(file).Length == 0)
+            {
+                yield return Failed($"{option} names {file}, but this machine needs that file as well as the hosts",
+                    "put a copy beside the configuration file, and name it by a relative path outside tls/");
+            }
         }
     }
 

@@ -14,6 +14,9 @@ internal sealed record HostNeeds(int? PostgresVersion, IReadOnlyCollection<strin
 
     public bool Etcd { get; init; }
 
+    /// <summary>True if the host may have the files of an etcd, because PgCluster sets up none.</summary>
+    public bool HasExternalEtcd { get; init; }
+
     /// <summary>The port of a server that is to be created; null when the host has its server already.</summary>
     public int? NewServerPort { get; init; }
 
@@ -152,6 +155,9 @@ internal static class HostChecks
     private static PreflightCheck Packages(HostSurvey host, HostNeeds needs) =>
         needs.PackageArchitectures.Contains(host.Architecture) ? HostPlatform.Current.CheckOffers(host, needs) : NoPackage(host);
 
+    private static bool IsOfEtcd(string path) =>
+        path == EtcdSettings.File || path.StartsWith(HostPlatform.Paths.EtcdHome + "/", StringComparison.Ordinal);
+
     private static PreflightCheck Unused(HostSurvey host, HostNeeds needs)
     {
         if (needs.IsFromEarlierRun(host))
@@ -159,9 +165,10 @@ internal static class HostChecks
             return new("HostUnused", CheckStatus.Passed, $"{host.Name} has this cluster's certificates from an earlier run");
         }
 
+        var paths = host.UsedPaths.Where(path => !needs.HasExternalEtcd || !IsOfEtcd(path));
         string[] found =
         [
-            .. host.UsedPaths.Select(path => $"{path} is not empty"),
+            .. paths.Select(path => $"{path} is not empty"),
             .. host.Instances.Where(i => i.Port == needs.NewServerPort).Select(i => $"the PostgreSQL instance {i.Name} exists"),
             .. host.ListeningPorts.Where(port => port == needs.NewServerPort || needs.Ports.Contains(port)).Order()
                 .Select(port => $"port {port} is in use"),

@@ -25,6 +25,12 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     /// <summary>False while the passwords are being replaced.</summary>
     public bool SendsPasswords { get => field && !Next.ArePasswordsPending; set; } = true;
 
+    /// <summary>What the hosts get as certificate.ca_file while the servers change their certificate; null for that file.</summary>
+    public string? TransitionalAuthorities { get; set; }
+
+    /// <summary>True while the hosts have certificates of an administrator, whose names need not be those of the nodes.</summary>
+    public bool AcceptsAnyName { get; set; }
+
     /// <summary>The hosts that are out of service.</summary>
     public IReadOnlyCollection<string> Suspended { get; set; } = [];
 
@@ -57,7 +63,11 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     public HostNeeds NeedsOf(HostRoles host, int? postgresVersion) =>
         new(postgresVersion, [.. _packages.Select(p => p.Architecture)], folder.Authorities.Certificate(ClusterAuthorities.Cluster))
         {
-            Postgres = host.Node is not null, Pooler = host.Pooler is not null, Etcd = host.NeedsEtcd, NewServerPort = host.Node?.Port,
+            Postgres = host.Node is not null,
+            Pooler = host.OwnPooler is not null,
+            Etcd = host.NeedsEtcd,
+            HasExternalEtcd = !host.Config.Ownership.OwnsEtcd,
+            NewServerPort = host.Node?.Port,
             Ports = [.. host.Ports.Where(one => one.Option != "nodes.port").Select(one => one.Port)],
         };
 
@@ -70,14 +80,17 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     public Task<ManagedHost> SurveyAsync(SshTarget target, CancellationToken cancellationToken)
     {
         var roles = RolesOf(target.Name ?? "");
-        var script = SurveyOf(folder.Config, roles.VirtualAddress, []) + HostScripts.SurveyDirectories(roles.ServerDirectories);
+        var script = SurveyOf(roles.VirtualAddress, []) + HostScripts.SurveyDirectories(roles.ServerDirectories);
         return SurveyAsync(target, script, cancellationToken);
     }
 
     /// <param name="paths">Files and folders that may have content.</param>
-    public static string SurveyOf(ClusterConfig config, VirtualAddressConfig address, IEnumerable<string> paths)
+    public string SurveyOf(VirtualAddressConfig address, IEnumerable<string> paths)
     {
-        var script = HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths]) + HostScripts.SurveyAddress(address);
+        var config = folder.Config;
+        var script = HostScripts.Survey([HostTexts.ConfigFile, EtcdLog(config.Name), .. paths])
+            + HostScripts.SurveyAddress(address)
+            + HostScripts.SurveyCertificate(folder.OnHosts(config.Certificate.CertFile));
         if (config.Backup is { IsDirectory: true } backup)
         {
             script += HostScripts.SurveyRepository(backup.Repository, backup.Stanza.Length > 0 ? backup.Stanza : config.Name);
@@ -133,7 +146,7 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
     /// <summary>True if the host has this cluster's CA, and a certificate with its name.</summary>
     public bool IsOurs(ManagedHost host)
     {
-        if (!host.HasOwnName || host.Survey.Pem("tls/ca.pem") is not { Length: > 0 } trusted)
+        if (!(AcceptsAnyName || host.HasOwnName) || host.Survey.Pem("tls/ca.pem") is not { Length: > 0 } trusted)
         {
             return false;
         }
@@ -225,7 +238,13 @@ internal sealed class HostFleet(ClusterFolder folder, HostRequest request, TimeP
         }
 
         var secrets = folder.FilesOf(host).Where(file => SendsPasswords || folder.NameOf(file.Path) != "pgpass");
-        return [.. folder.Authorities.FilesOf(host), .. secrets, .. folder.ProbePasswordFor(host)];
+        return [.. folder.Authorities.FilesOf(host), .. secrets.Select(WithTrust), .. folder.ProbePasswordFor(host)];
+    }
+
+    private FileCopy WithTrust(FileCopy file)
+    {
+        var isExternalAuthority = file.Path == folder.OnHosts(folder.Config.Certificate.CaFile);
+        return isExternalAuthority && TransitionalAuthorities is { } both ? file with { Content = both } : file;
     }
 
     /// <summary>Refuses a directory that predates a forced move. It would stop or overwrite the new etcd.</summary>

@@ -16,7 +16,8 @@ internal abstract class HostOperation : Operation
         Store = new(Folder, Fleet, time);
         Tasks = new(Folder, request, time);
         Verification = new(time);
-        Why = request.Why;
+        Certificates = new(Folder, Fleet);
+        Arguments = request;
     }
 
     public string ConfigFile => Folder.ConfigFile;
@@ -24,6 +25,12 @@ internal abstract class HostOperation : Operation
     /// <summary>The checks that did not pass at the end of the run, without those of excluded hosts.</summary>
     public virtual IReadOnlyList<PreflightCheck> Warnings =>
         [.. Verification.Remaining.Where(check => check.CausedBy is null && !Fleet.Excluded.Contains(check.Node))];
+
+    /// <summary>True if this is a step of another operation, which has locked the cluster directory.</summary>
+    public bool IsNested { get; init; }
+
+    /// <summary>The end of the error of a failed run.</summary>
+    protected virtual string HowToContinue => "run the same command again to continue";
 
     protected ClusterFolder Folder { get; }
 
@@ -35,7 +42,11 @@ internal abstract class HostOperation : Operation
 
     protected ClusterVerification Verification { get; }
 
-    protected string Why { get; }
+    protected CertificateChange Certificates { get; }
+
+    protected HostRequest Arguments { get; }
+
+    protected string Why => Arguments.Why;
 
     /// <summary>False if the operation does not apply the whole directory, so that etcd must not record its revision.</summary>
     protected virtual bool AppliesDirectory => true;
@@ -61,6 +72,11 @@ internal abstract class HostOperation : Operation
         {
             return Pass(
                 FolderChecks.Failed("the replacement of the credentials was interrupted", "run Update-PgCluster -NewCredentials again"));
+        }
+
+        if (new AdoptionRecord(Folder).IsInterrupted && !IsNested)
+        {
+            return Pass(FolderChecks.Failed("the adoption of this cluster was interrupted", "run the same New-PgCluster -Adopt again"));
         }
 
         if (Folder.Authorities.Exist)
@@ -100,6 +116,11 @@ internal abstract class HostOperation : Operation
     /// <summary>Lets the hosts check the directory, and warns of the differences that the operation would apply besides its own.</summary>
     protected async Task<bool> ValidateAsync(CancellationToken cancellationToken)
     {
+        if (!Pass(Certificates.FindPending()) || !CheckSuppliedCertificate())
+        {
+            return false;
+        }
+
         foreach (var (name, results) in await Fleet.PreviewAsync(Fleet.UpdateOf, cancellationToken))
         {
             var changes = string.Join("; ", Fleet[name].PackageChange.Union(results.SelectMany(result => result.Changes)));
@@ -112,6 +133,14 @@ internal abstract class HostOperation : Operation
 
         return Pass();
     }
+
+    /// <summary>Checks an external certificate that the directory has, because every operation copies it to the hosts.</summary>
+    protected bool CheckSuppliedCertificate() =>
+        Folder.ContentOf(Folder.Config.Certificate.CertFile).Length == 0 || CheckCertificates(Fleet.Hosts);
+
+    /// <summary>Checks the external certificate of these hosts.</summary>
+    protected bool CheckCertificates(IEnumerable<ManagedHost> hosts) =>
+        Pass(hosts.Select(host => CertificateChecks.FindUnusable(Folder, Fleet.RolesOf(host.Name), host.Survey, Time.GetUtcNow())));
 
     /// <summary>Adds a step of the workstation or of the whole cluster.</summary>
     protected void Add(string name, string text, Func<CancellationToken, Task> action, TimeSpan? timeout = null) =>
@@ -184,7 +213,7 @@ internal abstract class HostOperation : Operation
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        using var held = Folder.Lock();
+        using var held = IsNested ? null : Folder.Lock();
         if (Folder.HasConfig)
         {
             Folder.Revisions.Record();
@@ -194,7 +223,7 @@ internal abstract class HostOperation : Operation
         return report.Error is null ? report : report with
         {
             Outcome = OperationOutcome.NeedsOperator,
-            Error = $"{report.Error.TrimEnd('.')}; run the same command again to continue",
+            Error = IsNested ? report.Error : $"{report.Error.TrimEnd('.')}; {HowToContinue}",
         };
     }
 

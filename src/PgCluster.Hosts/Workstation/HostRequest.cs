@@ -18,6 +18,6 @@ internal sealed record HostRequest(string Folder, IReadOnlyList<string> Packages
         "this command requires the cluster's CA keys; connect with the cluster.toml in the directory that New-PgCluster created")
     {
         Remedy = "if that directory is lost, run Update-PgCluster -NewCredentials -Path DIRECTORY -FromHost HOST, and connect with it; "
-            + "maintain a cluster that was built or taken over by hand as in Get-Help about_PgGuide_configure",
+            + "for a cluster that was built by hand, create the directory with New-PgCluster -Adopt",
     };
 }

@@ -21,6 +21,23 @@ internal static class HostScripts
         [ "$(id -u)" = 0 ] || sudo -n true
         """;
 
+    /// <summary>
+    /// The shell function server_sockets, which prints the Unix socket of each running server. Every process of a server works in its data
+    /// directory, where lines 4 and 5 of postmaster.pid have the port and the socket's directory. That may be relative.
+    /// </summary>
+    private const string ListSockets = """
+        server_sockets() {
+            grep -lsxE 'postgres|postmaster' /proc/[0-9]*/comm | sed 's/comm$/cwd/' | xargs -r readlink | sort -u |
+                while IFS= read -r data; do
+                    runuser -u postgres -- sh -c 'cd "$1" && cd "$(sed -n 5p postmaster.pid)" &&
+                        echo "$(pwd -P)/.s.PGSQL.$(sed -n 4p "$1/postmaster.pid")"' sh "$data" 2>/dev/null || true
+                done
+        }
+        """;
+
+    // A program of sed. It also keeps root from returning any other content of a file to which the user postgres has placed a link.
+    private const string OnlyCertificates = "'/-----BEGIN CERTIFICATE/,/-----END CERTIFICATE/p'";
+
     private static IPlatformScripts Platform => HostPlatform.Current.Scripts;
 
     private static HostPaths Paths => HostPlatform.Paths;
@@ -36,6 +53,10 @@ internal static class HostScripts
         echo "family=$ID ${ID_LIKE:-}"
         [ ! -d /run/systemd/system ] || echo systemd=yes
         {{Platform.SurveySystem}}
+        echo "configuration=$(base64 --wrap=0 {{HostTexts.ConfigFile}} 2>/dev/null)"
+        trusted=$(pgcluster config show --config-file {{HostTexts.ConfigFile}} 2>/dev/null |
+            sed -n '/^\[certificate\]/,/^$/s/^ca_file = "\([^"]*\)".*/\1/p')
+        [ -z "$trusted" ] || echo "external_ca=$(sed -n {{OnlyCertificates}} "$trusted" 2>/dev/null | base64 --wrap=0)"
         echo "revision=$(cat {{DirectoryRevisions.HostFile}} 2>/dev/null)"
         printf 'store=%s\n' "$(as_owner_of {{SiteFiles.Folder}} cat {{SiteFiles.Folder}}/*{{SiteFiles.LocationSuffix}} | tr -d '\n')"
         awk '/^MemTotal:/ { printf "memory=%.0f\n", $2 * 1024 }' /proc/meminfo
@@ -51,11 +72,10 @@ internal static class HostScripts
         for file in tls/ca.pem tls/host.pem etcd/ca.pem etcd/host.pem ../etcd/host.pem ../etcd/member.pem; do
             echo "$file=$(as_owner_of {{HostTexts.Folder}}/${file%/*} base64 --wrap=0 {{HostTexts.Folder}}/$file)"
         done
-        for socket in {{Paths.SocketDirectory}}/.s.PGSQL.*[0-9]; do
-            # PgBouncer has a socket here too, but no lock file.
-            [ -f "$socket.lock" ] || continue
+        {{ListSockets}}
+        server_sockets | sort -u | while IFS= read -r socket; do
             runuser -u postgres -- env PGCONNECT_TIMEOUT=10 PGOPTIONS={{Quote(OwnSession.Options)}} \
-                psql -XAtqw -h {{Paths.SocketDirectory}} -p "${socket##*.}" -d postgres 2>/dev/null <<'SQL' | server_facts || true
+                psql -XAtqw -h "${socket%/*}" -p "${socket##*.}" -d postgres 2>/dev/null <<'SQL' | server_facts || true
         SELECT concat_ws('|', 'server=' || current_setting('port'), current_setting('server_version_num'), pg_is_in_recovery(),
             system_identifier, current_setting('data_directory'), current_setting('config_file')) FROM pg_control_system();
         SELECT 'database=' || datname FROM pg_database WHERE NOT datistemplate AND datname !~ '[[:cntrl:]]' ORDER BY 1;
@@ -63,6 +83,11 @@ internal static class HostScripts
         SELECT 'md5=' || rolname FROM pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%' AND rolname !~ '[[:cntrl:]]';
         SELECT 'tablespace=' || path FROM pg_tablespace, pg_tablespace_location(oid) AS path WHERE path ~ '^/[^[:cntrl:]]*$';
         SELECT 'archive=' || current_setting('archive_mode');
+        SELECT 'certificate_file=' || current_setting('ssl_cert_file') WHERE current_setting('ssl')::bool;
+        SELECT 'server_file=' || setting FROM pg_settings
+        WHERE name ~ '^(ssl_.*_file|log_directory)$' AND setting ~ '^/[^[:cntrl:]]*$'
+          AND current_setting(CASE name WHEN 'log_directory' THEN 'logging_collector' ELSE 'ssl' END)::bool;
+        SELECT 'archive_command=' || setting FROM pg_settings WHERE name = 'archive_command' AND setting !~ '[[:cntrl:]]';
         SELECT 'buffers=' || pg_size_bytes(current_setting('shared_buffers'));
         SELECT 'delay=' || setting FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND pg_is_in_recovery();
         SQL
@@ -138,13 +163,40 @@ internal static class HostScripts
 
         """;
 
-    /// <summary>The further lines for a prepared file: the host's addresses, the locale, and which of the files are missing.</summary>
-    /// <remarks>The script must follow <see cref="SurveyNewHost"/>.</remarks>
-    public static string SurveyPrepared(string locale, IEnumerable<string> files) => $$"""
-        ip -o address | awk '{ sub(/\/.*/, "", $4); print "own_address=" $4 }'
+    /// <summary>The further lines that say which of these files are missing.</summary>
+    public static string SurveyFiles(IEnumerable<string> files) => $$"""
         for file in {{string.Join(' ', files.Select(Quote))}}; do
             [ -e "$file" ] || echo "missing_file=$file"
         done
+
+        """;
+
+    /// <summary>The further lines with the content of these files, as far as the daemons' user can read them.</summary>
+    public static string ReadFiles(string user, IEnumerable<string> files) => $$"""
+        for file in {{string.Join(' ', files.Select(Quote))}}; do
+            echo "content=$(runuser -u {{user}} -- base64 --wrap=0 "$file" 2>/dev/null)|$file"
+        done
+
+        """;
+
+    /// <summary>The further line with the certificates in a file, without any key; empty for no file.</summary>
+    public static string SurveyCertificate(string file) => file.Length == 0 ? "" : $$"""
+        echo "external=$(sed -n {{OnlyCertificates}} {{Quote(file)}} 2>/dev/null | base64 --wrap=0)"
+
+        """;
+
+    /// <summary>The further lines with the members of an external etcd to which the host cannot connect; empty for our own.</summary>
+    public static string SurveyStore(ClusterConfig config) => config.Ownership.OwnsEtcd ? "" : string.Concat(
+        config.Etcd.Endpoints.Select(endpoint => new Uri(endpoint)).Select(url => Invariant($$"""
+            timeout 5 bash -c ': >"/dev/tcp/$0/$1"' {{Quote(url.DnsSafeHost)}} {{url.Port}} 2>/dev/null ||
+                echo closed_endpoint={{Quote(url.Authority)}}
+
+            """)));
+
+    /// <summary>The further lines for a prepared file: the host's addresses, and the locale.</summary>
+    /// <remarks>The script must follow <see cref="SurveyNewHost"/>.</remarks>
+    public static string SurveyPrepared(string locale) => $$"""
+        ip -o address | awk '{ sub(/\/.*/, "", $4); print "own_address=" $4 }'
         if [ -z "$(env LC_ALL={{Quote(locale)}} locale charmap 2>&1 >/dev/null)" ]; then
             echo "locale_charset=$(env LC_ALL={{Quote(locale)}} locale charmap)"
         else

@@ -69,6 +69,9 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
 
     public IReadOnlyList<string> Tablespaces => [.. _values["tablespace"]];
 
+    /// <summary>The directory to which the running server's pg_wal is a link; null for none.</summary>
+    public string? WalDirectory => Value("wal");
+
     public bool HasArchivingOff => Value("archive") == "off";
 
     public bool IsDelayedStandby => Number(Value("delay")) > 0;
@@ -98,10 +101,30 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     /// <summary>The program of virtual_address.callback, if the host cannot run it.</summary>
     public string? MissingCallback => Value("missing_callback");
 
-    /// <summary>The host's own addresses. Like the next three properties, they are surveyed only for a prepared file.</summary>
-    public IEnumerable<string> OwnAddresses => _values["own_address"];
+    /// <summary>The text of the host's cluster.toml; empty if it has none.</summary>
+    public string ConfigText => Decode("configuration");
+
+    /// <summary>The running server's ssl_cert_file; null without TLS.</summary>
+    public string? ServerCertificateFile => Value("certificate_file");
+
+    /// <summary>The absolute paths in the running server's settings without which it does not start.</summary>
+    public IEnumerable<string> ServerFiles => _values["server_file"];
+
+    public string ArchiveCommand => Value("archive_command") ?? "";
+
+    /// <summary>The certificates in the host's certificate.cert_file; empty if it has none.</summary>
+    public string ExternalCertificate => Decode("external");
+
+    /// <summary>The certificates in the file that the host's present configuration names as certificate.ca_file.</summary>
+    public string ExternalAuthorities => Decode("external_ca");
+
+    /// <summary>The members of an external etcd to which the host cannot connect.</summary>
+    public IEnumerable<string> ClosedEndpoints => _values["closed_endpoint"];
 
     public IEnumerable<string> MissingFiles => _values["missing_file"];
+
+    /// <summary>The host's own addresses. Like the next two properties, they are surveyed only for a prepared file.</summary>
+    public IEnumerable<string> OwnAddresses => _values["own_address"];
 
     /// <summary>The character set of the surveyed locale; null if the host lacks that locale.</summary>
     public string? LocaleCharset => Value("locale_charset");
@@ -116,7 +139,7 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     public bool RestrictsEtcdPeers => Value("peers") is not null;
 
     /// <summary>The content of a certificate file below /etc/pgcluster, such as tls/ca.pem; empty when it does not exist.</summary>
-    public string Pem(string file) => Encoding.UTF8.GetString(Convert.FromBase64String(Value(file) ?? ""));
+    public string Pem(string file) => Decode(file);
 
     /// <summary>The servers that the user postgres can connect to over their Unix sockets.</summary>
     public IReadOnlyList<RunningServer> Servers => [.. _values["server"].Select(RunningServer.Parse).OfType<RunningServer>()];
@@ -136,6 +159,15 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
     /// <summary>The values by key. A line without a value is ignored, so an empty value reads as missing.</summary>
     public static ILookup<string, string> Parse(string lines) => lines.Split('\n').Select(line => line.TrimEnd('\r').Split('=', 2))
         .Where(pair => pair is [_, { Length: > 0 }]).ToLookup(pair => pair[0], pair => pair[1], StringComparer.Ordinal);
+
+    /// <summary>The text of a value in base64; empty if it is missing.</summary>
+    public string Decode(string key) => Encoding.UTF8.GetString(Convert.FromBase64String(Value(key) ?? ""));
+
+    /// <summary>A file of <see cref="HostScripts.ReadFiles"/>; empty if it was not read.</summary>
+    public string ContentOf(string file) => Encoding.UTF8.GetString(Convert.FromBase64String(
+        _values["content"].Select(line => line.Split('|', 2)).FirstOrDefault(fields => fields[^1] == file)?[0] ?? ""));
+
+    public IEnumerable<string> All(string key) => _values[key];
 
     private string? Value(string key) => _values[key].FirstOrDefault();
 

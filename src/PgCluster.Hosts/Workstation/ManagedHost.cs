@@ -72,6 +72,9 @@ internal sealed class ManagedHost(HostSurvey survey, PackageFile? package, TimeP
         return string.Join("; ", results.SelectMany(result => result.Changes));
     }
 
+    /// <summary>Runs a script that controls another program than pgcluster.</summary>
+    public async Task RunScriptAsync(string script, CancellationToken cancellationToken) => await _ssh.RunAsync(script, cancellationToken);
+
     /// <summary>One script runs the order and removes the package, because a host without its files is no longer recognized.</summary>
     public async Task UninstallAsync(HostOrder order, CancellationToken cancellationToken)
     {

@@ -49,7 +49,7 @@ public sealed class ServerProofTests : IAsyncDisposable
             foreach (var user in new[] { "postgres", "plain", "scram" })
             {
                 var link = new UpstreamLink(
-                    options with { User = user, Password = "hush", Proof = ServerProof.Of(config) },
+                    options with { User = user, Password = "hush", Proof = ServerProof.Of(new() { Name = "lab", Postgres = config }) },
                     new UpstreamAddress("pg01", options.Host, options.Port), primaryConnectionInfo);
                 var refusal = await Record.ExceptionAsync(() => link.ReadOwnSettingsAsync(Token));
                 Assert.True(refusal is null or NpgsqlException, refusal?.ToString());

@@ -47,7 +47,7 @@ public sealed class TestDirectoriesTests
     [InlineData("./tests/Integration/Backups/Restores/", "Integration/Backups/Restores")]
     [InlineData("hosts/SITES", "Pester/Hosts/Sites")]
     [InlineData("Integration/Failover", "Integration/Failover/Planned", "Integration/Failover/Unplanned")]
-    [InlineData("Patroni", "Unit/Patroni", "Integration/Patroni", "Pester/Patroni", "bench/Patroni")]
+    [InlineData("Patroni", "Unit/Patroni", "Integration/Patroni", "Pester/Hosts/Patroni", "Pester/Patroni", "bench/Patroni")]
     [InlineData("Patron")]
     [InlineData("Equipment")]
     public void A_name_matches(string name, params string[] directories) =>

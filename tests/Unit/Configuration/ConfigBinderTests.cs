@@ -252,9 +252,9 @@ public sealed class ConfigBinderTests
     [InlineData("poolres = []", "c.toml:2:1: unknown table \"poolres\"; did you mean [[poolers]]?")]
     [InlineData(
         "zzz = 1",
-        "c.toml:2:1: unknown key \"zzz\"; expected one of [cluster], [etcd], [tls], [postgres], [agent], [proxy], [leader], [rejoin], "
-            + "[backup], [virtual_address], [failover], [health], [synchronous], [roles], [pacemaker], [patroni], [[nodes]], [[poolers]], "
-            + "[[witnesses]], [[sites]], [[notifications]]")]
+        "c.toml:2:1: unknown key \"zzz\"; expected one of [cluster], [ownership], [etcd], [tls], [certificate], [postgres], [agent], "
+            + "[proxy], [leader], [rejoin], [backup], [virtual_address], [failover], [health], [synchronous], [roles], [pacemaker], "
+            + "[patroni], [[nodes]], [[poolers]], [[witnesses]], [[sites]], [[notifications]]")]
     public void A_malformed_or_unknown_table_is_refused(string line, string message) =>
         Assert.Equal([message], ConfigTexts.Problems($"cluster.name = 'demo'\n{line}"));
 

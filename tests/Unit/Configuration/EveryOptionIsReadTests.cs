@@ -32,6 +32,13 @@ public sealed class EveryOptionIsReadTests
         ["tls.operators"] = ("[\"ann\", \"backup.example.org\"]", "ca_file = \"/a\"\ncert_file = \"/c\"\nkey_file = \"/k\""),
         ["tls.data_loss_operators"] = ("[\"ann\"]", "ca_file = \"/a\"\ncert_file = \"/c\"\nkey_file = \"/k\"\noperators = [\"ann\"]"),
         ["tls.key_file"] = ("\"/key.pem\"", "ca_file = \"/a\"\ncert_file = \"/c\""),
+        ["ownership.etcd"] = ("\"external\"", ""),
+        ["ownership.poolers"] = ("\"external\"", ""),
+        ["certificate.cert_file"] = ("\"/cert.pem\"", "ca_file = \"/a\"\nkey_file = \"/k\""),
+        ["certificate.key_file"] = ("\"/key.pem\"", "ca_file = \"/a\"\ncert_file = \"/c\""),
+        ["certificate.ca_file"] = ("\"/ca.pem\"", "cert_file = \"/c\"\nkey_file = \"/k\""),
+        ["certificate.names"] = ("[\"db.example.com\"]", ""),
+        ["certificate.domain"] = ("\"example.com\"", ""),
         ["postgres.bin_directory"] = ("\"/usr/lib/postgresql/15/bin\"", ""),
         ["postgres.user"] = ("\"manager\"", ""),
         ["postgres.database"] = ("\"manager\"", ""),
@@ -260,7 +267,7 @@ public sealed class EveryOptionIsReadTests
         var valueInFile = Leaves(standard)[PropertyPath(path)];
         var isList = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients"
             or "backup.options" or "backup.recovery_settings" or "rejoin.external_slots" or "postgres.allow_from" or "agent.callback"
-            or "patroni.urls" or "virtual_address.callback" or "postgres.packages";
+            or "patroni.urls" or "virtual_address.callback" or "postgres.packages" or "certificate.names";
         var environment = new Dictionary<string, string>();
         if (!isList && valueInFile is not ("" or null))
         {
@@ -313,7 +320,7 @@ public sealed class EveryOptionIsReadTests
         var required = RequiredKeys.GetValueOrDefault(option.Section, []);
         // Some options must be set together, such as user and password_file. Such an option needs a value even without the sample.
         var isSetWithOthers = option is { Section: "etcd" or "patroni", Name: "user" or "password_file" or "cert_file" or "key_file" }
-            || (option.Section == "tls" && option.Name is not ("operators" or "data_loss_operators" or "limit_proxies"));
+            || option is { Section: "tls" or "certificate", Name: "ca_file" or "cert_file" or "key_file" };
         var valueWithoutSample = isSetWithOthers ? "\"/other\"" : required.FirstOrDefault(key => key.Key == option.Name).Value;
         // Null if the file omits the option.
         var own = withSample ? value : valueWithoutSample;
@@ -351,7 +358,7 @@ public sealed class EveryOptionIsReadTests
         TimeSpan duration => DurationText.Format(duration),
         TimeOnly time => $"{time.Hour}:{time.Minute:00}",
         ClusterManager or CrashPolicy or FailoverMode or WatchdogMode or SynchronousMode or SynchronousMethod or ServerAuthentication
-            or AddressTarget => value.ToString()!.ToLowerInvariant(),
+            or AddressTarget or Owner => value.ToString()!.ToLowerInvariant(),
         QuorumRule.StrictMajority => "strict_majority",
         _ => value.ToString()!,
     };

@@ -56,6 +56,20 @@ public sealed class DeclaredHostTests
         Assert.Contains(ProductionTemplate.LoginsFile(pooler), repaired.Keys);
     }
 
+    [Theory]
+    [InlineData("[global]\nrepo1-path=/var/lib/pgbackrest\n#[main]\n", true)]
+    [InlineData("[global]\n[billing]\npg1-path=/billing\n", false)]
+    public void A_new_host_gets_the_configuration_of_the_backups_unless_it_has_a_stanza(string present, bool isReplaced)
+    {
+        const string File = "/etc/pgbackrest.conf";
+        var config = Document.Config with { Backup = new() { ConfigFile = File } };
+        var order = Replacement("pg1", new() { [File] = "[shop]\n" }, followsLogins: true);
+
+        var copies = new DeclaredHost(new(config, "pg1"), order, new MemoryFiles(new() { [File] = present })).Copies(serverFolder: null);
+
+        Assert.Equal(isReplaced, copies.Any(file => file.Path == File));
+    }
+
     private static HostOrder Order(string name, bool followsLogins) => new(HostTask.Configure, name, Document.Text)
     {
         FollowsLogins = followsLogins,

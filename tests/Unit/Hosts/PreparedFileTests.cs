@@ -248,6 +248,26 @@ public sealed class PreparedFileTests : IDisposable
         Assert.Equal(remedy, string.Concat(checks.Select(check => check?.Remedy)));
     }
 
+    [Fact]
+    public void With_an_external_etcd_no_host_runs_a_member()
+    {
+        const string External = "[ownership]\netcd = 'external'\n[etcd]\nendpoints = ['http://10.0.0.1:2379', 'http://10.0.0.2:2379']\n";
+
+        var config = Write(Smallest + External).Complete(OpenFolder(), 15).Config;
+
+        Assert.DoesNotContain(HostRoles.All(config), host => host.RunsEtcd);
+        Assert.Empty(config.Etcd.CertFile);
+        Assert.Empty(new PreparedSetup(Write(Smallest + External), OpenFolder()).Checks);
+    }
+
+    [Fact]
+    public void An_external_etcd_needs_its_members()
+    {
+        var error = Assert.Throws<PgClusterException>(() => Write(Smallest + "[ownership]\netcd = 'external'").Complete(OpenFolder(), 15));
+
+        Assert.Contains("etcd.endpoints must list", error.Message);
+    }
+
     private static string Add(string after, string lines) => Smallest.Replace(after, $"{after}\n{lines}", StringComparison.Ordinal);
 
     private static HostSurvey Survey(string facts) =>
@@ -267,7 +287,7 @@ public sealed class PreparedFileTests : IDisposable
         var folder = OpenFolder();
         var file = Write(text);
         folder.Document = file.Complete(folder, postgresVersion: 15);
-        file.DraftFiles(folder);
+        file.DraftFiles(folder, folder.Config);
         folder.Save();
         return folder;
     }

@@ -1,9 +1,10 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Derives the listen_addresses of a new standby that has only the configuration of its source.</summary>
-internal static class ListenAddresses
+internal static partial class ListenAddresses
 {
     /// <summary>The standby's listen_addresses; null when the source's value works on every host.</summary>
     internal static string? ForCopy(string source, string sourceHost, string ownHost)
@@ -19,6 +20,10 @@ internal static class ListenAddresses
         return string.Join(", ", addresses.Where(a => a is "localhost" or "127.0.0.1" or "::1" && a != ownHost).Append(ownHost));
     }
 
+    /// <summary>The text of another host's configuration file, with the addresses of this host.</summary>
+    internal static string InCopy(string text, string ownHost) => Setting().Replace(text, line =>
+        ForCopy(line.Groups[1].Value, sourceHost: "", ownHost) is { } addresses ? $"listen_addresses = '{addresses}'" : line.Value);
+
     /// <summary>
     /// True when the list has only loopback addresses, and <paramref name="host"/> is none of them. Names are not resolved.
     /// </summary>
@@ -31,4 +36,7 @@ internal static class ListenAddresses
         | (ForCopy(source, sourceHost, node.Host) is { } addresses && conf.Set("listen_addresses", addresses));
 
     private static bool IsLocalhost(string address) => address is "localhost" or "127.0.0.1" or "::1";
+
+    [GeneratedRegex(@"(?mi)^[ \t]*listen_addresses[ \t]*=?[ \t]*'([^'\n]*)'")]
+    private static partial Regex Setting();
 }

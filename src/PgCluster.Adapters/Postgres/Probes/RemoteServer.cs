@@ -11,8 +11,9 @@ internal sealed class RemoteServer : IRemoteServer
     private readonly ServerSql _db;
     private readonly DurabilityProbe _durability = new();
 
-    public RemoteServer(NodeConfig node, PostgresConfig config, TimeProvider time)
+    public RemoteServer(NodeConfig node, ClusterConfig cluster, TimeProvider time)
     {
+        var config = cluster.Postgres;
         var options = new LocalPostgresOptions
         {
             NodeName = node.Name,
@@ -24,7 +25,7 @@ internal sealed class RemoteServer : IRemoteServer
             User = config.User,
             Database = config.Database,
             PassFile = config.PasswordFile,
-            Proof = ServerProof.Of(config),
+            Proof = ServerProof.Of(cluster),
             ConnectTimeout = config.ConnectTimeout,
         };
         _server = new(options, time, NullLogger.Instance);

@@ -129,7 +129,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
                 DataDirectory = node.DataDirectory,
                 User = config.Postgres.User,
                 Database = config.Postgres.Database,
-                Proof = ServerProof.Of(config.Postgres),
+                Proof = ServerProof.Of(config),
                 ConnectTimeout = config.Postgres.ConnectTimeout,
             },
             time,

@@ -17,7 +17,7 @@ internal static class UserQuery
         var line = 0;
         try
         {
-            await using var source = new NpgsqlSlimDataSourceBuilder(SettingsFor(node, config, request).ConnectionString)
+            await using var source = new NpgsqlSlimDataSourceBuilder(SettingsFor(node, cluster, request).ConnectionString)
                 .EnableTransportSecurity().ConfigureTypeLoading(types => types.EnableTypeLoading(false)).Build();
             await using var connection = await source.OpenConnectionAsync(cancellationToken);
             isLoggedIn = true;
@@ -112,14 +112,14 @@ internal static class UserQuery
         _ => new() { NpgsqlDbType = NpgsqlDbType.Unknown, Value = SqlValue.Format(value) },
     };
 
-    private static NpgsqlConnectionStringBuilder SettingsFor(NodeConfig node, PostgresConfig config, QueryRequest request)
+    private static NpgsqlConnectionStringBuilder SettingsFor(NodeConfig node, ClusterConfig config, QueryRequest request)
     {
         var proof = ServerProof.Of(config);
         var environment = LibpqEnvironment.Current;
         var info = proof.AddTo(ConnectionInfo.Empty, null).With("host", node.Host)
             .With("port", node.Port.ToString(CultureInfo.InvariantCulture)).With("user", request.User ?? "")
             .With("password", request.Password ?? "");
-        info = info.With("dbname", request.Database ?? LibpqUri.Parse(info.ToString()).Database ?? config.Database);
+        info = info.With("dbname", request.Database ?? LibpqUri.Parse(info.ToString()).Database ?? config.Postgres.Database);
         var uri = LibpqUri.Parse(info.ToString());
         var settings = uri.ToLoginSettings();
         proof.Apply(info, environment, settings);

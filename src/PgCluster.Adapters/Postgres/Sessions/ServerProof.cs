@@ -6,14 +6,21 @@ namespace PgCluster.Adapters.Postgres;
 /// How another node's server must authenticate itself before it gets a password. Applies to the driver, PostgreSQL's tools and
 /// primary_conninfo.
 /// </summary>
-/// <param name="CaFile">postgres.ca_file.</param>
+/// <param name="CaFile">postgres.ca_file, or the CA of an external certificate.</param>
 /// <param name="Authentication">postgres.authentication.</param>
 internal sealed record ServerProof(string CaFile = "", ServerAuthentication Authentication = ServerAuthentication.Hashed)
 {
     private const string Scram = "scram-sha-256";
     private const int KnowsRequireAuth = 16;
 
-    public static ServerProof Of(PostgresConfig config) => new(config.CaFile, config.Authentication);
+    /// <summary>
+    /// True for an external certificate, which need not name the server's address. Any server with a certificate of that CA then passes
+    /// the handshake, so it gets no password in clear text, and must bind its SCRAM proof to its certificate.
+    /// </summary>
+    public bool AcceptsAnyName { get; init; }
+
+    public static ServerProof Of(ClusterConfig config) =>
+        new(config.ServerCaFile, config.Postgres.Authentication) { AcceptsAnyName = config.Certificate.IsExternal };
 
     /// <summary>Adds the configured requirements. Nothing is added by default, so that existing standbys continue to stream.</summary>
     /// <param name="major">The major version of the libpq that reads the result; null when unknown.</param>
@@ -21,7 +28,11 @@ internal sealed record ServerProof(string CaFile = "", ServerAuthentication Auth
     {
         if (CaFile.Length > 0)
         {
-            info = info.With("sslmode", "verify-full").With("sslrootcert", CaFile);
+            info = info.With("sslmode", AcceptsAnyName ? "verify-ca" : "verify-full").With("sslrootcert", CaFile);
+            if (AcceptsAnyName && Authentication == ServerAuthentication.Scram)
+            {
+                info = info.With("channel_binding", "require");
+            }
         }
 
         return Authentication == ServerAuthentication.Scram && major >= KnowsRequireAuth ? info.With("require_auth", Scram) : info;
@@ -44,7 +55,7 @@ internal sealed record ServerProof(string CaFile = "", ServerAuthentication Auth
             return own;
         }
 
-        var allowsClearText = Authentication == ServerAuthentication.Any || security.Verifies;
+        var allowsClearText = Authentication == ServerAuthentication.Any || (security.Verifies && !AcceptsAnyName);
         return allowsClearText ? null : "!password";
     }
 

@@ -18,6 +18,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     /// <summary>The name of the cluster.</summary>
     [Parameter(Mandatory = true, Position = 0, ParameterSetName = "New")]
     [Parameter(Mandatory = true, Position = 0, ParameterSetName = "Adopt")]
+    [Parameter(Mandatory = true, Position = 0, ParameterSetName = "Undo")]
     public string Name { get; set; } = "";
 
     /// <summary>
@@ -28,6 +29,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     [Parameter(Mandatory = true, ParameterSetName = "New")]
     [Parameter(Mandatory = true, ParameterSetName = "Adopt")]
     [Parameter(ParameterSetName = "File")]
+    [Parameter(ParameterSetName = "Undo")]
     public string[] Node { get; set; } = [];
 
     /// <summary>A further host that runs only a member of etcd and a health observer.</summary>
@@ -62,9 +64,12 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     [Parameter(ParameterSetName = "File")]
     public SwitchParameter FromBackup { get; set; }
 
-    /// <summary>The networks that applications connect from, for example <c>10.0.0.0/24</c>.</summary>
+    /// <summary>
+    /// The networks that applications connect from, for example <c>10.0.0.0/24</c>. An adoption needs them only for servers without a
+    /// manager.
+    /// </summary>
     [Parameter(Mandatory = true, ParameterSetName = "New")]
-    [Parameter(Mandatory = true, ParameterSetName = "Adopt")]
+    [Parameter(ParameterSetName = "Adopt")]
     public string[] AllowFrom { get; set; } = [];
 
     /// <summary>The application's database. The default is the name of the cluster.</summary>
@@ -85,16 +90,24 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
 
     /// <summary>
     /// Keeps the primary and the standbys that already run on the hosts, and writes the configuration for them. No server is restarted.
-    /// A single server becomes the site <c>origin</c>, from which it can move to new hosts.
+    /// The servers may belong to Patroni, to agents that were set up by hand, or to no manager. A single server without a manager becomes
+    /// the site <c>origin</c>, from which it can move to new hosts.
     /// </summary>
     [Parameter(Mandatory = true, ParameterSetName = "Adopt")]
+    [Parameter(ParameterSetName = "Undo")]
     public SwitchParameter Adopt { get; set; }
+
+    /// <summary>Returns an unfinished adoption to Patroni. That is possible until the step <c>initialize</c>.</summary>
+    [Parameter(Mandatory = true, ParameterSetName = "Undo")]
+    public SwitchParameter Undo { get; set; }
 
     /// <summary>
     /// A prepared file in the format of cluster.toml, which declares the hosts, directories, ports, locale and packages. It may omit every
-    /// option that this cmdlet would choose.
+    /// option that this cmdlet would choose. In an adoption from Patroni, its options replace those that are carried over.
     /// </summary>
     [Parameter(Mandatory = true, ParameterSetName = "File")]
+    [Parameter(ParameterSetName = "Adopt")]
+    [Parameter(ParameterSetName = "Undo")]
     [ValidateNotNullOrEmpty]
     public string? FromFile { get; set; }
 
@@ -119,7 +132,7 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     protected override void PrepareProcess()
     {
         _file = FromFile is null ? null : PreparedFile.Read(GetUnresolvedProviderPathFromPSPath(FromFile));
-        _folder = GetUnresolvedProviderPathFromPSPath(Path ?? _file?.Name ?? Name);
+        _folder = GetUnresolvedProviderPathFromPSPath(Path ?? (Name.Length > 0 ? Name : _file?.Name));
         _package = Package is null ? null : GetUnresolvedProviderPathFromPSPath(Package);
         _backup = OptionTable.Read(BackupOption, Written);
         if (PassphraseFile is not null)
@@ -136,22 +149,37 @@ public sealed class NewPgClusterCommand : AsyncPgCmdlet
     /// <inheritdoc/>
     protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        var hosts = new HostRequest(_folder, HostPackages.Choose(_package), Reason, Caller.Name);
+        if (Undo)
+        {
+            var undo = new PatroniReturn(hosts, TimeProvider.System);
+            await undo.PlanAsync(cancellationToken);
+            var prompt = new OperationPrompt(pipeline, undo, $"Return cluster '{Name}' to Patroni") { IsResumable = true };
+            await prompt.RunAsync(cancellationToken);
+            return;
+        }
+
         var request = new ClusterSetupRequest(Name, Node, AllowFrom, Database ?? Name)
         {
             PostgresVersion = PostgresVersion, Adopt = Adopt, Witness = Witness, BackupRepository = BackupRepository,
             BackupOptions = _backup, FromBackup = FromBackup, VirtualAddress = VirtualAddress, File = _file,
         };
-        var setup = new ClusterSetup(new(_folder, HostPackages.Choose(_package), Reason, Caller.Name), request, TimeProvider.System);
-        await setup.PlanAsync(cancellationToken);
-        var title = $"{(Adopt ? "Adopt" : "Create")} cluster '{setup.Request.Name}' on {string.Join(", ", setup.Request.Nodes)}";
+        var setup = await SetupOperation.ChooseAsync(hosts, request, ConfirmAsync, TimeProvider.System, cancellationToken);
+        var plan = await setup.PlanAsync(cancellationToken);
+        var nodes = setup is ClusterSetup plain ? plain.Request.Nodes : Node;
+        var title = $"{(Adopt ? "Adopt" : "Create")} cluster '{plan.Cluster}' on {string.Join(", ", nodes)}";
         await new OperationPrompt(pipeline, setup, title)
         {
             IsResumable = true,
+            IsSevere = setup is not ClusterSetup,
             Result = report => report.Outcome == OperationOutcome.Succeeded ? Connect(setup, report, pipeline) : report,
         }.RunAsync(cancellationToken);
+
+        async Task<bool> ConfirmAsync(string change) =>
+            (await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "New certificates", true)).Yes;
     }
 
-    private PgClusterSetup Connect(ClusterSetup setup, OperationReport report, CmdletPipeline pipeline)
+    private PgClusterSetup Connect(SetupOperation setup, OperationReport report, CmdletPipeline pipeline)
     {
         foreach (var check in setup.Warnings)
         {

@@ -25,7 +25,7 @@ internal sealed class CallerProbe(ClusterConfig config, IProbeClient client, Fun
                 // instead.
                 var ownCaFile = pooler.CaFile.Length > 0 ? pooler.CaFile : config.Tls.CaFile;
                 var caFile = probe.Route!.CaFile.Length > 0 ? ownCaFile : "";
-                var route = new ProbeRoute(pooler.Host, pooler.Port, probe.Route.Database) { CaFile = caFile };
+                var route = new ProbeRoute(pooler.Host, pooler.Port, probe.Route.Database).VerifiedWith(caFile, config);
                 var node = pooler.Node.Length > 0 ? pooler.Node : null;
 
                 // A pooler that listens on loopback on another host cannot be reached from here. If its controller is on loopback too, the
@@ -40,7 +40,7 @@ internal sealed class CallerProbe(ClusterConfig config, IProbeClient client, Fun
                 var address = VirtualAddressConfig.PoolerEndPointOf(config.AtSite(site.Key));
                 if (node is not null && holders.Contains(node) && address is not null)
                 {
-                    var shared = route with { Host = address.Host, Port = address.Port };
+                    var shared = new ProbeRoute(address.Host, address.Port, route.Database).VerifiedWith(caFile, config);
                     trials.Add(TryAsync(RouteKind.Address, $"the virtual address {shared} on {node}", node, shared, probe));
                 }
             }

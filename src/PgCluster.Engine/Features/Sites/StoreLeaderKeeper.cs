@@ -43,8 +43,8 @@ internal sealed partial class StoreLeaderKeeper(IAgentBasics node, IStoreView et
 
     private async Task<(string From, string To)?> FindMoveAsync(CancellationToken cancellationToken)
     {
-        // During an operation, clients may be waiting for etcd.
-        if (!lease.IsHeld || etcd.State is not { Lock: null })
+        // During an operation, clients may be waiting for etcd. Other programs may depend on the leader of an external etcd.
+        if (!lease.IsHeld || etcd.State is not { Lock: null } || !node.Config.Ownership.OwnsEtcd)
         {
             return null;
         }

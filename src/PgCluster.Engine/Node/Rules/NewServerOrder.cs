@@ -27,9 +27,16 @@ internal sealed record NewServerOrder(
         .. Tls(config),
     ];
 
-    private static string[] Tls(ClusterConfig config) => NewServerAccess.HasTls(config)
-        ? ["ssl = on", ConfLine.Format("ssl_cert_file", config.Tls.CertFile), ConfLine.Format("ssl_key_file", config.Tls.KeyFile)]
-        : [];
+    private static string[] Tls(ClusterConfig config)
+    {
+        if (!NewServerAccess.HasTls(config))
+        {
+            return [];
+        }
+
+        var (certificate, key, _) = config.Presented;
+        return ["ssl = on", ConfLine.Format("ssl_cert_file", certificate), ConfLine.Format("ssl_key_file", key)];
+    }
 
     /// <summary>
     /// The initial synchronous_standby_names for synchronous.mode = manual. In the other modes, the leader writes that setting. The

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 
 namespace PgCluster.Engine.Poolers;
 
@@ -46,17 +47,33 @@ internal static class ClientConnectionString
                 Reason.InvalidConfiguration, $"cluster {config.Name} has no pooler; add [[poolers]] to its configuration, or use -Direct");
         }
 
-        // An address that follows the primary is left out, because a planned failover would disconnect its clients. Several PgBouncer
-        // processes may share an address (so_reuseport).
-        var hosts = config.Poolers.Select(pooler =>
-            VirtualAddressConfig.PoolerEndPointOf(config.AtSite(config.SiteOf(pooler))) ?? new HostPort(pooler.Host, pooler.Port));
-        return Build(driver, config, login, hosts.Distinct());
+        return Build(driver, config, login, PoolerAddresses(config));
     }
 
-    /// <summary>A string for these addresses, in this order.</summary>
+    /// <summary>
+    /// The addresses of the poolers. A virtual address that follows the primary is left out, because a planned failover would disconnect
+    /// its clients. Several PgBouncer processes may share an address (so_reuseport).
+    /// </summary>
+    public static IEnumerable<HostPort> PoolerAddresses(ClusterConfig config) => config.Poolers
+        .Select(pooler => VirtualAddressConfig.PoolerEndPointOf(config.AtSite(config.SiteOf(pooler))) ?? new(pooler.Host, pooler.Port))
+        .Distinct();
+
+    /// <summary>Warns if applications may be unable to verify an external certificate for these addresses.</summary>
+    public static IEnumerable<string> FindUnnamed(ClusterConfig config, IEnumerable<HostPort> addresses)
+    {
+        var names = addresses.Select(address => CertificateConfig.NameFor(config, address.Host)).Distinct();
+        var unnamed = string.Join(", ", names.Where(name => IPAddress.TryParse(name, out _)));
+        if (config.Certificate.IsExternal && unnamed.Length > 0)
+        {
+            yield return $"Unless the external certificate names {unnamed}, verify-full fails there. "
+                + "Set certificate.domain or certificate.names, or replace those addresses by their DNS names.";
+        }
+    }
+
+    /// <summary>A string for these addresses, in this order. One that has a DNS name in [certificate] is written as that name.</summary>
     public static string Build(ClientDriver driver, ClusterConfig config, ClientLogin login, IEnumerable<HostPort> addresses)
     {
-        var hosts = string.Join(',', addresses);
+        var hosts = string.Join(',', addresses.Select(address => address with { Host = CertificateConfig.NameFor(config, address.Host) }));
         return driver switch
         {
             ClientDriver.Libpq => Libpq(hosts, login, UserTimeoutMs(config.Leader)),

@@ -7,7 +7,7 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
     /// A pooler whose settings are unknown is assumed to require TLS, if the cluster uses it, and to lose prepared statements.
     /// </summary>
     /// <param name="observed">The poolers as their controllers report them.</param>
-    /// <param name="login">The caller's choices. Without a CA file, tls.ca_file is used if the poolers offer TLS.</param>
+    /// <param name="login">The caller's choices. Without a CA file, that of the poolers is used if they offer TLS.</param>
     public static ConnectionAdvice For(ClientDriver driver, ClusterConfig config, IReadOnlyList<PoolerInfo> observed, ClientLogin login)
     {
         PoolerInfo[] known = [.. observed.Where(p => p.Settings is not null && config.Poolers.Any(listed => listed.Name == p.Name))];
@@ -17,13 +17,14 @@ internal sealed record ConnectionAdvice(string ConnectionString, IReadOnlyList<s
         var withoutTls = Names(p => p.Settings!.ClientTlsMode == "disable");
         var withoutPrepared = Names(p => !KeepsPreparedStatements(p));
         var withoutDatabase = Names(p => !p.HasWildcard && !p.Databases.Concat(p.ReadDatabases.Values).Contains(login.Database));
+        var authority = config.Presented.CaFile;
         login = login with
         {
-            CaFile = login.CaFile ?? (config.Tls.Enabled && withoutTls.Length == 0 ? config.Tls.CaFile : null),
+            CaFile = login.CaFile ?? (authority.Length > 0 && withoutTls.Length == 0 ? authority : null),
             PreparedStatements = unknown.Length == 0 && withoutPrepared.Length == 0,
         };
 
-        List<string> warnings = [];
+        List<string> warnings = [.. ClientConnectionString.FindUnnamed(config, ClientConnectionString.PoolerAddresses(config))];
         if (unknown.Length > 0)
         {
             warnings.Add(

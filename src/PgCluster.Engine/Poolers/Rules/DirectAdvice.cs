@@ -23,13 +23,14 @@ internal static class DirectAdvice
             };
         }
 
-        var serverCa = config.Postgres.CaFile.Length > 0 ? config.Postgres.CaFile : null;
-        var complete = login with { CaFile = login.CaFile ?? serverCa, PreparedStatements = true };
+        var serverCa = config.Certificate.IsExternal ? config.Certificate.CaFile : config.Postgres.CaFile;
+        var complete = login with { CaFile = login.CaFile ?? (serverCa.Length > 0 ? serverCa : null), PreparedStatements = true };
         var hosts = nodes.Select(node => FindAddress(node) ?? new HostPort(node.Host, node.Port)).Distinct();
         var text = ClientConnectionString.Build(driver, config, complete, hosts);
 
         // The next holder of an address resets the connections to a lost server.
-        return new(text, FindAddress(nodes[0]) is null ? [.. WarningsFor(driver)] : []);
+        var ofDriver = FindAddress(nodes[0]) is null ? WarningsFor(driver) : [];
+        return new(text, [.. ofDriver, .. ClientConnectionString.FindUnnamed(config, hosts)]);
 
         HostPort? FindAddress(NodeConfig node) => isForReads ? null : VirtualAddressConfig.ServerEndPointOf(config.AtSite(node.Site));
     }

@@ -57,7 +57,14 @@ internal static class ProductionTemplate
         .Replace("{{.Database}}", config.Postgres.Database, StringComparison.Ordinal);
 
     /// <summary>A line that the templates of version 0.2.0 lack. It makes no client present a certificate.</summary>
-    public static string ClientCa(ClusterConfig config) => $"client_tls_ca_file = {config.Tls.CaFile}";
+    public static string ClientCa(ClusterConfig config) => $"client_tls_ca_file = {config.Presented.CaFile}";
+
+    public static string ClientCertificate(ClusterConfig config) => $"client_tls_cert_file = {config.Presented.CertFile}";
+
+    public static string ClientKey(ClusterConfig config) => $"client_tls_key_file = {config.Presented.KeyFile}";
+
+    public static string[] ServerVerification(ClusterConfig config) =>
+        [$"server_tls_sslmode = {config.ServerSslMode}", $"server_tls_ca_file = {config.ServerCaFile}"];
 
     /// <summary>The settings that do not depend on the host.</summary>
     /// <inheritdoc cref="Text"/>
@@ -105,13 +112,13 @@ internal static class ProductionTemplate
             $"auth_file = {AuthFile(pooler)}"),
         $"admin_users = {pooler.User}",
         .. If(
-            config.Tls.Enabled,
+            config.Presented.CertFile.Length > 0,
             "client_tls_sslmode = require",
             "; Without a CA file, every RELOAD loads the system's CAs while the clients of a failover wait.",
             ClientCa(config),
-            $"client_tls_cert_file = {config.Tls.CertFile}",
-            $"client_tls_key_file = {config.Tls.KeyFile}"),
-        .. If(config.Postgres.CaFile.Length > 0, "server_tls_sslmode = verify-full", $"server_tls_ca_file = {config.Postgres.CaFile}"),
+            ClientCertificate(config),
+            ClientKey(config)),
+        .. If(config.ServerCaFile.Length > 0, ServerVerification(config)),
         "",
         Setting("max_client_conn", MaxClients),
         .. Pooling(config, version),

@@ -11,6 +11,9 @@ internal static class HbaEdit
     public static string Add(string text, IEnumerable<string> first, IEnumerable<string> last) =>
         HostTexts.Lines([.. first.Except(Lines(text)), .. Lines(text), .. last.Except(Lines(text))]);
 
+    public static string Remove(string text, IEnumerable<string> lines) =>
+        HostTexts.Lines([.. Lines(text).Where(line => !lines.Contains(line))]);
+
     /// <summary>
     /// Copies each rule for the address <paramref name="model"/> (an existing node) for the address <paramref name="host"/>. Each copy
     /// directly follows its original, so that PostgreSQL treats both hosts alike.

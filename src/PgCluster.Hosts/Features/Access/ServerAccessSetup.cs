@@ -8,6 +8,10 @@ internal sealed class ServerAccessSetup(HostPlan plan)
 {
     private ClusterConfig Config => plan.Host.Config;
 
+    /// <summary>The lines with which an adoption admits the agents and their replication.</summary>
+    public static IEnumerable<string> OfAgents(ClusterConfig config) =>
+        config.Nodes.Select(node => node.Host).Append("127.0.0.1").SelectMany(host => NewServerAccess.OfMember(config.Postgres, host));
+
     public async Task PlanAsync(CancellationToken cancellationToken)
     {
         // A node without data gets the file with its base backup.
@@ -34,8 +38,7 @@ internal sealed class ServerAccessSetup(HostPlan plan)
     {
         if (plan.Order.Task == HostTask.Adopt)
         {
-            string[] addresses = [.. Config.Nodes.Select(node => node.Host)];
-            return HbaEdit.Add(text, addresses.Append("127.0.0.1").SelectMany(OfMember), addresses.Select(NewServerAccess.OfPooler));
+            return HbaEdit.Add(text, OfAgents(Config), Config.PoolerHosts.Select(NewServerAccess.OfPooler));
         }
 
         var host = new HostRoles(Config, plan.Order.Subject);
@@ -52,8 +55,8 @@ internal sealed class ServerAccessSetup(HostPlan plan)
             return HbaEdit.Add(text, [], [NewServerAccess.OfPooler(host.Address)]);
         }
 
-        return HbaEdit.AddLike(text, model, host.Address) ?? HbaEdit.Add(
-            text, OfMember(host.Address), [NewServerAccess.OfPooler(host.Address)]);
+        string[] ofPooler = host.Pooler is null ? [] : [NewServerAccess.OfPooler(host.Address)];
+        return HbaEdit.AddLike(text, model, host.Address) ?? HbaEdit.Add(text, OfMember(host.Address), ofPooler);
     }
 
     private IEnumerable<string> OfMember(string address) => NewServerAccess.OfMember(Config.Postgres, address);

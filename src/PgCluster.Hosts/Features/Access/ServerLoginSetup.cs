@@ -71,7 +71,12 @@ internal sealed class ServerLoginSetup(HostPlan plan)
     /// <summary>The pooler of an adopted server starts with that server's ordinary roles.</summary>
     private async Task PlanFirstUserListAsync(CancellationToken cancellationToken)
     {
-        var file = ProductionTemplate.AuthFile(plan.Host.Pooler!);
+        if (plan.Host.OwnPooler is not { } pooler)
+        {
+            return;
+        }
+
+        var file = ProductionTemplate.AuthFile(pooler);
         if (string.IsNullOrWhiteSpace(DurableFile.ReadOrEmpty(file, plan.Account)))
         {
             var users = await _server.QueryAsync(OrdinaryRoles, cancellationToken);

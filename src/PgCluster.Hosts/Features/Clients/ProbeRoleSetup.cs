@@ -58,7 +58,7 @@ internal sealed class ProbeRoleSetup(HostPlan plan)
     /// </summary>
     public void PlanUserList(string password)
     {
-        if (plan.Order.FollowsLogins || plan.Host.Pooler is not { } pooler)
+        if (plan.Order.FollowsLogins || plan.Host.OwnPooler is not { } pooler)
         {
             return;
         }

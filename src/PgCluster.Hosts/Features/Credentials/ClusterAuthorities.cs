@@ -3,12 +3,15 @@ using PgCluster.Adapters.Certificates;
 
 namespace PgCluster.Hosts;
 
-/// <summary>Issues and reads the certificates of a cluster's two CAs, one for etcd and one for all other connections.</summary>
+/// <summary>
+/// Issues and reads the certificates of a cluster's CAs: one for etcd, unless that is external, and one for all other connections.
+/// </summary>
 /// <remarks>
 /// Each CA has a folder in the directory, with a subfolder for each <i>holder</i>: a host, an operator or another user of a certificate. A
 /// certificate is <i>due</i> if it must be issued again; see <see cref="IsDue"/>.
 /// </remarks>
-internal sealed class ClusterAuthorities(string path, TimeProvider time)
+/// <param name="ownsEtcd">Reads ownership.etcd.</param>
+internal sealed class ClusterAuthorities(string path, Func<bool> ownsEtcd, TimeProvider time)
 {
     public const string Cluster = "cluster-ca";
     public const string Etcd = "etcd-ca";
@@ -26,9 +29,10 @@ internal sealed class ClusterAuthorities(string path, TimeProvider time)
     private static readonly string[] FileNames = ["ca.pem", "host.key", "host.pem"];
 
     /// <summary>Each CA with the folder in which a holder keeps its files. The cluster's CA is first: it identifies a host.</summary>
-    public static IReadOnlyList<(string Authority, string Use)> All { get; } = [(Cluster, "tls"), (Etcd, "etcd")];
+    public IReadOnlyList<(string Authority, string Use)> All =>
+        ownsEtcd() ? [(Cluster, "tls"), (Etcd, "etcd")] : [(Cluster, "tls")];
 
-    public bool Exist => All.All(a => File.Exists(Path.Combine(path, a.Authority, "ca.key")));
+    public bool Exist => HasKey(Cluster) && (HasKey(Etcd) || !ownsEtcd());
 
     public bool ExpireSoon => All.Any(a => PemText.Read(Certificate(a.Authority))?.ExpiresAt < time.GetUtcNow() + RenewalPeriod);
 
@@ -36,7 +40,7 @@ internal sealed class ClusterAuthorities(string path, TimeProvider time)
     public string RootFolder => Path.Combine(path, Etcd, StoreAccess.Root);
 
     /// <summary>The holders that are neither a member of etcd nor its administrator.</summary>
-    public IEnumerable<string> EtcdClients => !Exist ? [] : Directory.GetDirectories(Path.Combine(path, Etcd))
+    public IEnumerable<string> EtcdClients => !HasKey(Etcd) ? [] : Directory.GetDirectories(Path.Combine(path, Etcd))
         .Select(folder => PemText.Read(PrivateFiles.Read(folder, "host.pem"))?.Names[0]).OfType<string>().Except(StoreAccess.Reserved);
 
     // The cross certificates, newest first, up to the first that expires soon. That one would fail the check of the whole chain.
@@ -156,10 +160,14 @@ internal sealed class ClusterAuthorities(string path, TimeProvider time)
         return lacksName || (expiresSoon && canBeExtended);
     }
 
+    private bool HasKey(string authority) => File.Exists(Path.Combine(path, authority, "ca.key"));
+
     private CertificateAuthority OpenClusterCa() =>
         new(time, X509Certificate2.CreateFromPem(Certificate(Cluster), PrivateFiles.Read(path, Cluster, "ca.key")));
 
-    private CertificateFolder FolderOf(ClusterConfig config, string authority) => new(config, Path.Combine(path, authority), time);
+    /// <summary>etcd's certificates get no DNS names, so that a change of those names leaves them as they are.</summary>
+    private CertificateFolder FolderOf(ClusterConfig config, string authority) =>
+        new(authority == Etcd ? config with { Certificate = new() } : config, Path.Combine(path, authority), time);
 
     private static string MemberHolderOf(string host) => $"{EtcdSettings.MemberSubject}@{host}";
 }

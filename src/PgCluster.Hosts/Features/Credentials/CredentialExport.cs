@@ -13,6 +13,17 @@ internal sealed class CredentialExport(HostRequest request, string name, Credent
     /// <summary>Null until the directory is written.</summary>
     public ClusterCredential? Result { get; private set; }
 
+    /// <summary>The files with which the cluster logs in to an external etcd.</summary>
+    private IEnumerable<string> LoginFiles
+    {
+        get
+        {
+            var etcd = Folder.Config.Etcd;
+            string[] files = Store.IsExternal ? [etcd.CertFile, etcd.KeyFile, etcd.PasswordFile] : [];
+            return files.Where(file => file.Length > 0);
+        }
+    }
+
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         if (CheckDirectory() && Pass(CheckArguments()) && await CheckClusterAsync(cancellationToken))
@@ -102,6 +113,11 @@ internal sealed class CredentialExport(HostRequest request, string name, Credent
             return Pass(await Fleet.AddAllAsync([], token)) && await ObserveAsync([], token) && await ValidateAsync(token);
         }
 
+        if (Store.IsExternal)
+        {
+            return Pass(FindMissingLogin()) && await ObserveAsync([], token);
+        }
+
         if (!Store.ManagesUsers || !await Store.AreRolesEnforcedAsync(token))
         {
             return Pass(new PreflightCheck(
@@ -120,6 +136,35 @@ internal sealed class CredentialExport(HostRequest request, string name, Credent
         return await ObserveAsync([], token);
     }
 
+    private PreflightCheck? FindMissingLogin()
+    {
+        var names = string.Join(" and ", LoginFiles.Select(Folder.NameOf));
+        if (names.Length == 0)
+        {
+            return null;
+        }
+
+        return new("StoreRoles", CheckStatus.Warning, "the login to the external etcd gives full control of the cluster, and is left out",
+            $"put a login with fewer privileges into {names} of the exported directory");
+    }
+
+    /// <summary>The files of other owners that the holder needs: the CAs and, for an operator, the login to an external etcd.</summary>
+    private IEnumerable<string> ExternalFiles()
+    {
+        List<string> files = [Folder.Config.Certificate.CaFile];
+        if (Store.IsExternal)
+        {
+            files.Add(Folder.Config.Etcd.CaFile);
+        }
+
+        if (role == CredentialRole.Operator)
+        {
+            files.AddRange(LoginFiles);
+        }
+
+        return files.Select(Folder.NameOf).OfType<string>();
+    }
+
     private async Task<string> ExportAsync(CertificateHolder holder, CancellationToken cancellationToken)
     {
         var expiresAt = Folder.Authorities.Issue(Folder.Config, holder);
@@ -134,11 +179,19 @@ internal sealed class CredentialExport(HostRequest request, string name, Credent
 
         PrivateFiles.Write(Path.Combine(path, "pgpass"),
             role == CredentialRole.Operator ? ClusterFolder.PasswordsForHosts(Folder.Read(Folder.PasswordFile)).Content : "");
-        PrivateFiles.Write(file, Folder.Document.Text);
+        foreach (var external in ExternalFiles())
+        {
+            PrivateFiles.Write(Path.Combine(path, external), Folder.Read(Folder.In(external)));
+        }
 
-        // This read only proves that etcd accepts the exported files. Its result does not matter.
-        await using var cluster = ClusterConnection.Open(file);
-        await cluster.IsInitializedAsync(cancellationToken);
+        PrivateFiles.Write(file, Folder.Document.Text);
+        if (role == CredentialRole.Operator || !LoginFiles.Any())
+        {
+            // This read only proves that etcd accepts the exported files. Its result does not matter.
+            await using var cluster = ClusterConnection.Open(file);
+            await cluster.IsInitializedAsync(cancellationToken);
+        }
+
         Result = new(Folder.Config.Name, name, role, file, expiresAt);
         return $"exported {Result}";
     }

@@ -20,10 +20,14 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
     /// <summary>Asks the operator whether to continue.</summary>
     public required Func<string, Task<bool>> Confirm { get; init; }
 
+    /// <summary>True if the hosts have certificates of an administrator, with any names. Their roles then keep their passwords.</summary>
+    public bool IsAdoption { get; init; }
+
     private NextCredentials Next => Fleet.Next;
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
+        Fleet.AcceptsAnyName = IsAdoption;
         if (sources.Count > 0)
         {
             await RecoverDirectoryAsync(cancellationToken);
@@ -33,7 +37,7 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
         {
             // The ordinary update of the hosts must not overwrite their password files. ChangePasswordsAsync writes those.
             Fleet.SendsPasswords = false;
-            _arePasswordsWrong = await ArePasswordsWrongAsync(cancellationToken);
+            _arePasswordsWrong = !IsAdoption && await ArePasswordsWrongAsync(cancellationToken);
             await InspectAsync(cancellationToken);
         }
 
@@ -52,7 +56,8 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
             return false;
         }
 
-        return Pass([.. CheckPreconditions(), CheckEtcdRestart()]);
+        var isCertificateUsable = Pass(Certificates.FindPending()) && CheckSuppliedCertificate();
+        return isCertificateUsable && Pass([.. CheckPreconditions(), CheckEtcdRestart()]);
     }
 
     /// <summary>Drafts the files of a lost cluster directory from those of the first host.</summary>
@@ -114,7 +119,8 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
     {
         // With a lost directory, expired certificates or an interrupted replacement, this machine may have no certificate that etcd
         // accepts.
-        var canAskEtcd = sources.Count == 0 && !HasExpired && !Next.ArePasswordsPending && !Next.AreCertificatesPending;
+        var isPending = Next.ArePasswordsPending || Next.AreCertificatesPending;
+        var canAskEtcd = Folder.Authorities.Exist && sources.Count == 0 && !HasExpired && !isPending;
         if (!canAskEtcd)
         {
             return null;
@@ -133,7 +139,12 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
 
     private IEnumerable<PreflightCheck> CheckPreconditions()
     {
-        if (!Store.ManagesUsers)
+        if (!Folder.Config.Ownership.OwnsEtcd)
+        {
+            yield return new(EtcdOwnership.CheckName, CheckStatus.Warning, "etcd is external, so the login to it stays",
+                "to replace it, put its new files into the cluster directory, and run Update-PgCluster");
+        }
+        else if (!Store.ManagesUsers)
         {
             yield return FolderChecks.Failed("PgCluster does not manage the users of this etcd", "replace the CAs manually");
         }
@@ -144,7 +155,7 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
                 $"add it to the file ssh-targets or to -FromHost; or use -ExcludeNode {name}, and export a new credential for it");
         }
 
-        foreach (var node in Fleet.Nodes.Where(node => node.Survey.IsDelayedStandby))
+        foreach (var node in Fleet.Nodes.Where(node => node.Survey.IsDelayedStandby && !IsAdoption))
         {
             yield return new("AgentPasswords", CheckStatus.Failed, $"{node.Name} would replay the new passwords late",
                 "reset its recovery_min_apply_delay until they are replaced");
@@ -158,9 +169,10 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
             yield return down with { Remedy = "start the primary and all standbys, which must get the new passwords" };
         }
 
+        var newAuthority = Folder.Config.Certificate.IsExternal ? "" : $", and give the applications the new {Folder.CaFile}";
         yield return new("OtherCredentials", CheckStatus.Warning,
             "exported credentials and excluded hosts lose their access; the passwords of applications and the backup passphrase stay",
-            $"export the credentials again, change the applications' passwords, and give the applications the new {Folder.CaFile}");
+            $"export the credentials again, and change the applications' passwords{newAuthority}");
     }
 
     private async Task<bool> ArePasswordsWrongAsync(CancellationToken cancellationToken)
@@ -200,9 +212,13 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
             Next.AcceptAuthorities();
         }, token));
         AddHostSteps(everyHost: true);
-        AddOn([.. Fleet.Nodes.Select(n => n.Name)], "passwords", "change the passwords of the agents and of replication",
-            token => ChangePasswordsAsync(Next.PasswordText, token));
-        AddVerify();
+        if (!IsAdoption)
+        {
+            AddOn([.. Fleet.Nodes.Select(n => n.Name)], "passwords", "change the passwords of the agents and of replication",
+                token => ChangePasswordsAsync(Next.PasswordText, token));
+            AddVerify();
+        }
+
         Add("finish", "record that the replacement is complete", token => Task.Run(Next.Finish, token));
     }
 
@@ -216,7 +232,9 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
                 [Fleet.Order(HostTask.RestartEtcd, name) with { Files = [], IsUrgent = HasExpired || IsQuorumFragile }], token));
         }
 
-        if (!Folder.Authorities.Exist)
+        var presentsOwn = Folder.Config.Poolers.Count > 0
+            || Fleet.Nodes.Any(node => node.Survey.ServerCertificateFile == Folder.OnHosts(Folder.Config.Tls.CertFile));
+        if (!Folder.Authorities.Exist && presentsOwn && !Folder.Config.Certificate.IsExternal)
         {
             Add("applications", "wait until the applications trust the new CA, which the lost key cannot sign", _ => ConfirmTrustAsync(),
                 UnlimitedTimeout);
@@ -237,7 +255,7 @@ internal sealed class CredentialReplacement(HostRequest request, IReadOnlyList<s
     {
         Folder.Save();
         Next.Create();
-        foreach (var (authority, use) in ClusterAuthorities.All)
+        foreach (var (authority, use) in Folder.Authorities.All)
         {
             PrivateFiles.Write(
                 Folder.In(use, "ca.pem"),

@@ -13,7 +13,7 @@ internal sealed class NextCredentials(ClusterFolder folder, TimeProvider time)
     private readonly string _accepted = folder.In("next-ca.accepted");
     private readonly string _passwords = folder.In("next-pgpass");
 
-    public ClusterAuthorities Authorities => new(_next, time);
+    public ClusterAuthorities Authorities => AuthoritiesIn(_next);
 
     /// <summary>True while the hosts may have certificates of either CA.</summary>
     public bool AreCertificatesPending => Directory.Exists(_next) || Directory.Exists(_accepted);
@@ -34,7 +34,7 @@ internal sealed class NextCredentials(ClusterFolder folder, TimeProvider time)
                 return [];
             }
 
-            ClusterAuthorities[] all = [folder.Authorities, Authorities, new(_accepted, time)];
+            ClusterAuthorities[] all = [folder.Authorities, Authorities, AuthoritiesIn(_accepted)];
             return [.. all.Select(authorities => authorities.Certificate(ClusterAuthorities.Cluster))];
         }
     }
@@ -52,7 +52,7 @@ internal sealed class NextCredentials(ClusterFolder folder, TimeProvider time)
     {
         if (!Directory.Exists(_next))
         {
-            var draft = new ClusterAuthorities(_next + ".draft", time);
+            var draft = AuthoritiesIn(_next + ".draft");
             PrivateFiles.DeleteDirectory(_next + ".draft");
             draft.Renew(folder.Config);
             if (folder.Authorities.Exist)
@@ -78,7 +78,7 @@ internal sealed class NextCredentials(ClusterFolder folder, TimeProvider time)
             Directory.Move(_next, _accepted);
         }
 
-        foreach (var (authority, _) in ClusterAuthorities.All.Where(a => Directory.Exists(Path.Combine(_accepted, a.Authority))))
+        foreach (var (authority, _) in folder.Authorities.All.Where(a => Directory.Exists(Path.Combine(_accepted, a.Authority))))
         {
             PrivateFiles.DeleteDirectory(folder.In(authority));
             Directory.Move(Path.Combine(_accepted, authority), folder.In(authority));
@@ -89,4 +89,6 @@ internal sealed class NextCredentials(ClusterFolder folder, TimeProvider time)
     }
 
     public void Finish() => DurableFile.Delete(_passwords);
+
+    private ClusterAuthorities AuthoritiesIn(string path) => new(path, () => folder.Config.Ownership.OwnsEtcd, time);
 }

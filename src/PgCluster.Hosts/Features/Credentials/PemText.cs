@@ -8,9 +8,15 @@ namespace PgCluster.Hosts;
 internal static class PemText
 {
     private const string Begin = "-----BEGIN";
+    private const string End = "-----END CERTIFICATE-----";
 
     /// <summary>The certificates of a bundle. Text before the first one is dropped.</summary>
     public static IEnumerable<string> Split(string bundle) => bundle.Split(Begin).Skip(1).Select(rest => Begin + rest);
+
+    /// <summary>The certificates of a file, without its keys and without any text between them.</summary>
+    public static IEnumerable<string> CertificatesOf(string text) => Split(text)
+        .Where(block => block.StartsWith(Begin + " CERTIFICATE-", StringComparison.Ordinal))
+        .Select(block => block.Split(End)[0] + End + "\n");
 
     public static bool Contains(string bundle, string certificate) =>
         certificate.Length > 0 && bundle.ReplaceLineEndings("").Contains(certificate.ReplaceLineEndings(""), StringComparison.Ordinal);

@@ -3,17 +3,19 @@ using System.Text.RegularExpressions;
 namespace PgCluster.Hosts;
 
 /// <summary>
-/// Decides whose etcd a host has. An address in etcd.endpoints proves nothing: a cluster that was taken over keeps the etcd of its former
-/// manager on the same hosts. A host that has neither our member nor a foreign etcd may get a member.
+/// Verifies on a host that etcd is ours, as ownership.etcd says. That is the default, so a file that was written by hand may say it of the
+/// etcd that a former manager has left on the same hosts.
+/// A host that has neither our member nor a foreign etcd may get a member.
 /// </summary>
 internal sealed partial class EtcdOwnership(HostRoles host, EtcdSurvey survey)
 {
     public const string CheckName = "StoreOwner";
 
-    public const string ManualRemedy = "maintain that etcd with its own tools, and the cluster by hand (Get-Help about_PgGuide_configure)";
+    public const string ManualRemedy =
+        "maintain that etcd with its own tools; New-PgCluster -Adopt records it as external, and keeps the running cluster";
 
     /// <summary>True if PgCluster has configured this host's etcd for this cluster.</summary>
-    public bool IsOurs => HasOurSettings && Foreign is null;
+    public bool IsOurs => host.Config.Ownership.OwnsEtcd && HasOurSettings && Foreign is null;
 
     /// <summary>The sign of an etcd that PgCluster has not configured; null if there is none.</summary>
     public string? Foreign => FindForeignService() ?? (HasOurSettings ? null : FindForeignFiles());

@@ -7,12 +7,17 @@ internal static class EtcdPlacement
     private const int MostPerSite = 2;
 
     /// <summary>
-    /// The present members according to etcd.endpoints. The result is empty, which means that PgCluster does not manage etcd, unless each
-    /// endpoint is the address of a different node or witness.
+    /// The present members according to etcd.endpoints. An empty result means that PgCluster does not manage etcd: it is recorded as
+    /// external or, in a file without that record, its endpoints are not the addresses of different nodes and witnesses.
     /// </summary>
     public static IReadOnlyDictionary<string, Uri> Current(ClusterConfig config)
     {
         Dictionary<string, Uri> members = [];
+        if (!config.Ownership.OwnsEtcd)
+        {
+            return members;
+        }
+
         foreach (var url in config.Etcd.Endpoints.Select(endpoint => new Uri(endpoint)))
         {
             var host = Candidates(config).FirstOrDefault(candidate => candidate.Address == url.DnsSafeHost);

@@ -11,6 +11,10 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
 {
     private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(1);
 
+    public ExternalStore External { get; } = new(folder, time);
+
+    public bool IsExternal => !folder.Config.Ownership.OwnsEtcd;
+
     /// <summary>The declared members; none if etcd runs elsewhere.</summary>
     public IReadOnlyDictionary<string, Uri> Members => EtcdPlacement.Current(folder.Config);
 
@@ -30,13 +34,23 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
 
     public async Task<bool> HasMembersAsync(IReadOnlyDictionary<string, Uri> wanted, CancellationToken cancellationToken)
     {
+        if (wanted.Count == 0)
+        {
+            return true;
+        }
+
         using var etcd = Open();
-        return wanted.Count == 0 || EtcdMembership.AreEqual(await etcd.ListAsync(cancellationToken), wanted, folder.Config.Etcd.PeerPort);
+        return EtcdMembership.AreEqual(await etcd.ListAsync(cancellationToken), wanted, folder.Config.Etcd.PeerPort);
     }
 
     /// <summary>The declared members that are not part of a quorum.</summary>
     public async Task<IReadOnlyList<string>> UnhealthyAsync(CancellationToken cancellationToken)
     {
+        if (Members.Count == 0)
+        {
+            return [];
+        }
+
         using var etcd = Open();
         return [.. Members.Keys.Except(await etcd.HealthyAsync(Members, cancellationToken))];
     }
@@ -112,6 +126,9 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
     public Task RecordRevisionAsync() => ClusterConnection.OrNullAsync(UseAsync(store => store.CommitAsync(
         [], [new StoreOperation.Put(StoreKeys.DirectoryRevision, folder.Revisions.All[^1])], CancellationToken.None)));
 
+    public Task PutAsync(string key, string value, CancellationToken cancellationToken) =>
+        UseAsync(store => store.CommitAsync([], [new StoreOperation.Put(key, value)], cancellationToken));
+
     public Task LoadAsync(StoreCopy copy, string lostSite, CancellationToken cancellationToken) => UseAsync(async store =>
     {
         await copy.LoadAsync(store, lostSite, cancellationToken);
@@ -142,11 +159,10 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
     public Task<ClusterConfig> ReadMembershipAsync(CancellationToken cancellationToken) =>
         UseAsync(async store => MemberOverlay.Apply(folder.Config, await Engine.Cluster.Members.ReadAsync(store, cancellationToken)));
 
-    // The timeout is longer than the agents'. The first connections of a process are slow, and no lease depends on these calls.
     private async Task<T> UseAsync<T>(Func<EtcdStore, Task<T>> call)
     {
-        var options = StoreOptions.From(folder.Config) with { Timeout = TimeSpan.FromSeconds(15) };
-        await using var store = new EtcdStore(options, time, NullLogger.Instance);
+        using var login = new StoreLogin(folder);
+        await using var store = new EtcdStore(login.Options, time, NullLogger.Instance);
         return await call(store);
     }
 }

@@ -3,7 +3,7 @@ namespace PgCluster.Hosts;
 /// <summary>
 /// The operation of Repair-PgCluster. It gives etcd its declared members again, without the lost hosts. If etcd has no quorum, the survivor
 /// with the most data (the <i>seed</i>) starts as the only member, and the others join it. In a cluster with two sites and no witness, the
-/// operation also moves the members to the active site.
+/// operation also moves the members to the active site. An external etcd is only checked, and gets the cluster's record if it has lost it.
 /// </summary>
 /// <param name="request">Its excluded hosts are the lost ones.</param>
 internal sealed class StoreRepair(HostRequest request, TimeProvider time) : HostOperation(request, time)
@@ -50,7 +50,11 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
     private void AddSteps()
     {
         var hasLostHosts = Fleet.Excluded.Count > 0;
-        if (_seed is { } seed)
+        if (Store.IsExternal)
+        {
+            AddRollout(Fleet.Names);
+        }
+        else if (_seed is { } seed)
         {
             AddOn([seed], "rebuild", "restart etcd as its only member; a copy of its data stays", token => RebuildAsync(seed, token));
             AddStage(_members);
@@ -123,6 +127,12 @@ internal sealed class StoreRepair(HostRequest request, TimeProvider time) : Host
     /// <summary>Chooses the members and, if etcd has no quorum, the seed. Returns false if a check has failed.</summary>
     private async Task<bool> ChooseAsync(CancellationToken cancellationToken)
     {
+        if (Store.IsExternal)
+        {
+            var refusal = await Store.External.FindRefusalAsync(Folder.Config.Etcd.Namespace, cancellationToken);
+            return Pass(refusal) && await ObserveAsync([], cancellationToken);
+        }
+
         _members = EtcdPlacement.After(Folder.Config, departing: Fleet.Excluded, unavailable: []);
         _unhealthy = await Store.UnhealthyAsync(cancellationToken);
         if (_members.Count == 0)

@@ -153,9 +153,15 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
             mustBeEmpty.Add(file);
         }
 
-        mustBeEmpty.Add(HostPlatform.Paths.PoolerTemplate);
+        if (Folder.Config.Ownership.OwnsPoolers)
+        {
+            mustBeEmpty.Add(HostPlatform.Paths.PoolerTemplate);
+        }
+
         var address = Folder.Config.AtSite(Site ?? SiteConfig.Main).VirtualAddress;
-        var script = HostFleet.SurveyOf(Folder.Config, address, mustBeEmpty)
+        var script = Fleet.SurveyOf(address, mustBeEmpty)
+            + HostScripts.SurveyStore(Folder.Config)
+            + HostScripts.SurveyFiles(ExternalFiles.NeededLike(model.Survey, Folder))
             + HostScripts.SurveyNewHost(DataDirectoryLike(model), [.. Fleet.Needs?.Packages ?? [], .. Folder.Config.Postgres.Packages])
             + HostScripts.SurveyDirectories(DirectoriesLike(model));
 
@@ -243,7 +249,8 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
                 .Like(modelRoles.Node!);
             var poolerPort = modelRoles.Pooler?.Port ?? ClusterBlueprint.PoolerPort;
             var nodeTable = known is null ? planned.ToToml() + site : "";
-            var poolerTable = known?.Pooler is null ? ClusterBlueprint.PoolerBeside(Name, address, poolerPort) : "";
+            var getsPooler = known?.Pooler is null && Folder.Config.Ownership.OwnsPoolers;
+            var poolerTable = getsPooler ? ClusterBlueprint.PoolerBeside(Name, address, poolerPort) : "";
             return document.Append(nodeTable + poolerTable);
         }
 
@@ -274,8 +281,16 @@ internal sealed class HostInstallation(HostRequest request, AddNodeRequest node,
             checks.AddRange(Consequences(predecessor));
         }
 
+        PreflightCheck?[] ofOtherOwners =
+        [
+            ExternalStore.FindUnreachable(survey, roles.Config.Etcd),
+            CertificateChecks.FindUnusable(Folder, roles, survey, Time.GetUtcNow()),
+            ExternalFiles.FindExternalPooler(roles),
+        ];
+        checks.AddRange(ofOtherOwners.OfType<PreflightCheck>());
         if (arrival.IsNode)
         {
+            checks.AddRange(ExternalFiles.FindMissing(survey, arrival.Model.Name));
             checks.AddRange(HostChecks.Standby(survey, arrival.Model.Survey));
             checks.AddRange(AddressChecks.OnNode(roles.VirtualAddress, survey));
             checks.AddRange(HostChecks.Databases(survey, Fleet.Needs));

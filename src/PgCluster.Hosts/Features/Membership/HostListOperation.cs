@@ -67,7 +67,7 @@ internal abstract class HostListOperation(HostRequest request, TimeProvider time
                 "keep that host powered off; if someone else may get its disk, run Update-PgCluster -NewCredentials");
         }
 
-        if (departure.Roles is { Pooler: { } pooler, MayHoldAddress: false })
+        if (departure.Roles is { Pooler: { } pooler } and ({ MayHoldAddress: false } or { VirtualAddress.IsOnPrimary: true }))
         {
             yield return new("PoolerBeside", CheckStatus.Warning, $"pooler {pooler.Name} at {pooler.Host} is removed",
                 "give the applications the result of Get-PgConnectionString afterwards");
@@ -148,7 +148,8 @@ internal abstract class HostListOperation(HostRequest request, TimeProvider time
     {
         if (departure.Host is { } host)
         {
-            AddOn([departure.Name], "uninstall", "remove PgCluster, its secrets and etcd's data; the data directory stays",
+            var removed = Store.IsExternal ? "PgCluster and its secrets" : "PgCluster, its secrets and etcd's data";
+            AddOn([departure.Name], "uninstall", $"remove {removed}; the data directory stays",
                 token => host.UninstallAsync(new(HostTask.Uninstall, departure.Name, Config: null), token));
         }
     }

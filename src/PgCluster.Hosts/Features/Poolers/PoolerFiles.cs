@@ -52,6 +52,11 @@ internal sealed class PoolerFiles(HostPlan plan, DeclaredPooler declared)
         }
 
         // Replace the empty user list that Repair-PgCluster of version 0.4.0 could leave. For any other pooler, this plans nothing.
+        if (declared.CheckCertificates() is { } rejection)
+        {
+            plan.Checks.Add(rejection);
+        }
+
         plan.Write("logins", declared.RepairedLogins().Select(plan.Resolve));
 
         // If the pooler has static lists but should follow the server, plan its conversion. TryPlanAsync returns false if that could change

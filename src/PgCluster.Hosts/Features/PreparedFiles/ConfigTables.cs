@@ -29,6 +29,27 @@ internal sealed record ConfigTables(IReadOnlyList<ConfigTable> All)
 
     public static ConfigTables Parse(string text, string fileName) => Of(TomlReader.Parse(text, fileName), fileName);
 
+    /// <summary>The options whose values differ in the second configuration. Both must have the same hosts, in the same order.</summary>
+    public static ConfigTables Between(ClusterConfig before, ClusterConfig after)
+    {
+        List<string> lines = [];
+        foreach (var section in ConfigSchema.Sections)
+        {
+            foreach (var (old, now) in section.Write(before).Zip(section.Write(after)))
+            {
+                var changed = now.Values.Except(old.Values).ToList();
+                if (changed.Count > 0)
+                {
+                    var identity = now.Values.Where(set => section.IsArray && set is { Option.Name: "name" or "node", Value: not "\"\"" });
+                    lines.Add(section.Header);
+                    lines.AddRange(identity.Union(changed).Select(set => $"{set.Option.Name} = {set.Value}"));
+                }
+            }
+        }
+
+        return Parse(HostTexts.Lines([.. lines]), HostTexts.ConfigFile);
+    }
+
     public IEnumerable<ConfigTable> Named(string section) => All.Where(table => table.Section.Name == section);
 
     public ConfigTable? Find(ConfigTable like) => All.FirstOrDefault(like.Is);
@@ -40,6 +61,10 @@ internal sealed record ConfigTables(IReadOnlyList<ConfigTable> All)
         var added = defaults.All.Where(table => Find(table) is null).Select(table => new ConfigTable(table.Section, [], Start).Over(table));
         return new([.. own, .. added]);
     }
+
+    /// <summary>These tables in their order, with the keys and the further tables of others.</summary>
+    public ConfigTables With(ConfigTables changes) =>
+        new([.. All.Select(table => changes.Find(table)?.Over(table) ?? table), .. changes.All.Where(table => Find(table) is null)]);
 
     /// <summary>Validates the tables, and reports an error at its line of that file.</summary>
     /// <param name="directory">The base of relative paths.</param>
@@ -56,6 +81,9 @@ internal sealed record ConfigTables(IReadOnlyList<ConfigTable> All)
 
         return ConfigBinder.Bind(new() { File = new(entries, Start), FileName = fileName, FileDirectory = directory }).Config;
     }
+
+    /// <summary>The tables as the cluster.toml of an adopted cluster.</summary>
+    public ConfigDocument ToDocument(ClusterFolder folder) => new(ClusterBlueprint.Heading + "\n" + ToToml(), folder.ConfigFile);
 
     /// <summary>The tables in the order of the reference. They must have been bound.</summary>
     public string ToToml() =>

@@ -11,11 +11,12 @@ internal static class PreparedChecks
     // The setup creates these files, roles and services itself, so a new cluster cannot have other values.
     private static readonly string[] SetByPgCluster =
     [
-        "cluster.manager", "etcd.user", "etcd.password_file", "etcd.ca_file", "etcd.cert_file", "etcd.key_file", "tls.ca_file",
-        "tls.cert_file", "tls.key_file", "postgres.user", "postgres.replication_user", "postgres.password_file", "postgres.ca_file",
-        "nodes.config_file", "poolers.user", "poolers.password_file", "poolers.database", "poolers.ca_file", "poolers.socket_directory",
-        "poolers.config_file", "poolers.template_file",
+        "cluster.manager", "tls.ca_file", "tls.cert_file", "tls.key_file", "postgres.user", "postgres.replication_user",
+        "postgres.password_file", "postgres.ca_file", "nodes.config_file", "poolers.user", "poolers.password_file", "poolers.database",
+        "poolers.ca_file", "poolers.socket_directory", "poolers.config_file", "poolers.template_file",
     ];
+
+    private static readonly string[] EtcdLogin = ["etcd.user", "etcd.password_file", "etcd.ca_file", "etcd.cert_file", "etcd.key_file"];
 
     /// <summary>The mistakes that show without the hosts.</summary>
     /// <param name="defaults">The configuration that the same hosts would get without a file.</param>
@@ -23,7 +24,14 @@ internal static class PreparedChecks
     {
         foreach (var (option, _) in ValuesOf(config).Except(ValuesOf(defaults)).DistinctBy(value => value.Option))
         {
-            yield return Failed($"New-PgCluster chooses {option} itself", "remove that option");
+            var alternative = EtcdLogin.Contains(option) ? ", or set ownership.etcd = \"external\" to use an existing etcd" : "";
+            yield return Failed($"New-PgCluster chooses {option} itself", $"remove that option{alternative}");
+        }
+
+        if (!config.Ownership.OwnsPoolers && config.Poolers.Count > 0)
+        {
+            yield return Failed("an external pooler needs a template, which a new host does not have",
+                "create the cluster without [[poolers]], and add them with Update-PgCluster");
         }
 
         if (config.Postgres.AllowFrom.Count == 0)
@@ -48,6 +56,36 @@ internal static class PreparedChecks
         }
     }
 
+    /// <summary>The changes that a prepared file must not make to what an adoption has found. An update can make most of them.</summary>
+    public static IEnumerable<PreflightCheck> OfAdoption(ClusterConfig found, ClusterConfig wanted)
+    {
+        foreach (var option in ConfigChanges.Between(found, wanted).Where(IsFixedInAdoption))
+        {
+            yield return Failed($"{option} cannot be chosen in an adoption", "remove it from the file, and change it afterwards");
+        }
+
+        foreach (var host in HostRoles.All(wanted))
+        {
+            var server = found.Nodes.FirstOrDefault(node => node.Name == host.Name);
+            var isThatServer = server is not null && host.Node is { } declared
+                && (server.Host, server.Port, server.DataDirectory) == (declared.Host, declared.Port, declared.DataDirectory);
+            if (!isThatServer)
+            {
+                yield return Failed($"no server runs as {host.Name} with the host, port and data_directory of the file",
+                    "name the running nodes in the file, and omit those options");
+            }
+
+            foreach (var check in FindWrongListeners(host).Where(_ => host.Node != server))
+            {
+                yield return check;
+            }
+        }
+
+        static bool IsFixedInAdoption(string option) => SetByPgCluster.Contains(option)
+            || option is "cluster.name" or "[[poolers]]" or "patroni.urls" or "certificate.cert_file" or "virtual_address.ip"
+            || option.StartsWith("ownership.", StringComparison.Ordinal);
+    }
+
     /// <summary>The changes that <c>Update-PgCluster</c> cannot apply.</summary>
     public static IEnumerable<PreflightCheck> OfChange(ClusterConfig before, ClusterConfig after)
     {
@@ -57,7 +95,8 @@ internal static class PreparedChecks
         }
 
         List<PreflightCheck> checks = [];
-        if (!before.Etcd.Endpoints.ToHashSet().SetEquals(after.Etcd.Endpoints) || before.Etcd.Epoch != after.Etcd.Epoch)
+        var movesMembers = before.Ownership.OwnsEtcd && !before.Etcd.Endpoints.ToHashSet().SetEquals(after.Etcd.Endpoints);
+        if (movesMembers || before.Etcd.Epoch != after.Etcd.Epoch)
         {
             checks.Add(Failed("etcd.endpoints and etcd.epoch follow the hosts of a running cluster", "remove them from the file"));
         }
@@ -91,6 +130,7 @@ internal static class PreparedChecks
                 "correct its host in the file, or its destination in -Node", Reason.InvalidConfiguration);
         }
 
+        yield return ExternalStore.FindUnreachable(survey, host.Config.Etcd);
         foreach (var file in survey.MissingFiles)
         {
             yield return new("Files", CheckStatus.Failed, $"{file} does not exist on {host.Name}",
@@ -139,13 +179,18 @@ internal static class PreparedChecks
 
     private static IEnumerable<PreflightCheck> OfEtcd(ClusterConfig config)
     {
+        if (!config.Ownership.OwnsEtcd)
+        {
+            yield break;
+        }
+
         var members = EtcdPlacement.Current(config);
         var hasOneTlsPort = members.Values.All(url => url.Scheme == Uri.UriSchemeHttps && url.Port == EtcdPlacement.ClientPortOf(config));
         var includesWitness = config.Witnesses.All(witness => members.ContainsKey(witness.Name));
         if (members.Count is not (3 or 5) || !hasOneTlsPort || !includesWitness)
         {
             yield return Failed("etcd.endpoints are not three or five of the file's hosts, including any witness, with https and one port",
-                "correct that option, or remove it");
+                "correct that option, or remove it; for an existing etcd, set ownership.etcd = \"external\"");
         }
     }
 
@@ -163,7 +208,7 @@ internal static class PreparedChecks
             yield return Failed($"{host.Name} is at {host.Address}, but its agent or pooler is at {other}", "use one address for both");
         }
 
-        if (host.Node is { } node && host.Pooler?.Keeper != node.Agent)
+        if (host is { Node: { } node, Pooler: { } pooler } && pooler.Keeper != node.Agent)
         {
             yield return Failed($"the pooler of {host.Name} has another controller than its agent", "remove poolers.keeper");
         }
@@ -209,7 +254,7 @@ internal static class PreparedChecks
     private static IEnumerable<(string Option, string Value)> ValuesOf(ClusterConfig config) => ConfigSchema.Sections
         .SelectMany(section => section.Write(config))
         .SelectMany(table => table.Values)
-        .Where(set => SetByPgCluster.Contains(set.Option.Path))
+        .Where(set => SetByPgCluster.Contains(set.Option.Path) || (config.Ownership.OwnsEtcd && EtcdLogin.Contains(set.Option.Path)))
         .Select(set => (set.Option.Path, set.Value));
 
     private static PreflightCheck Failed(string evidence, string remedy) =>

@@ -21,6 +21,10 @@ internal sealed class PreparedFile
         _tables = ConfigTables.Of(content, path);
         Name = Require(_tables.Named("cluster").FirstOrDefault(), "cluster", "name", ConfigKinds.Name);
         RefuseRelativeDirectories();
+        if (OwnerOf("etcd") == Owner.External && _tables.Named("etcd").FirstOrDefault()?.Find("endpoints") is null)
+        {
+            throw Error("ownership.etcd is \"external\", so etcd.endpoints must list the members of that etcd");
+        }
     }
 
     public string Path { get; }
@@ -47,6 +51,7 @@ internal sealed class PreparedFile
             Witness = witness is null
                 ? null
                 : new(Require(witness, "witnesses", "name", ConfigKinds.Name), Require(witness, "witnesses", "host", ConfigKinds.Host)),
+            Ownership = new() { Etcd = OwnerOf("etcd"), Poolers = OwnerOf("poolers") },
             Backup = hasBackups ? new Dictionary<string, string> { ["passphrase_file"] = TomlText.Quote(BackupDraft.PassphraseFile) } : [],
         };
     }
@@ -56,16 +61,22 @@ internal sealed class PreparedFile
     public ConfigDocument Complete(ClusterFolder folder, int postgresVersion) =>
         ToDocument(_tables.Over(Defaults(postgresVersion)), folder);
 
+    /// <summary>The cluster.toml of an adopted cluster: this file over the options that the adoption has found.</summary>
+    /// <inheritdoc cref="Complete(ClusterFolder, int)"/>
+    public ConfigDocument Complete(ClusterFolder folder, ConfigTables found) => ToDocument(found.With(_tables), folder);
+
+    public bool Sets(string section, string key) => _tables.Named(section).Any(table => table.Find(key) is not null);
+
     /// <summary>
     /// The directory's cluster.toml with this file's options. An option that the file had when it was last applied, and now lacks, returns
     /// to its default. Any other option stays, such as an operator whom a command has added.
     /// </summary>
-    /// <inheritdoc cref="Complete"/>
+    /// <inheritdoc cref="Complete(ClusterFolder, int)"/>
     public ConfigDocument ApplyTo(ClusterFolder folder)
     {
         var applied = ConfigTables.Parse(PrivateFiles.Read(folder.In(AppliedName)), folder.In(AppliedName));
         var present = ConfigTables.Parse(folder.Document.Text, folder.ConfigFile);
-        var defaults = Defaults(postgresVersion: 0);
+        var defaults = Defaults(postgresVersion: 0, folder.Config.Ownership);
         var kept = present.All.Select(table => WithoutWithdrawn(table, applied.Find(table), defaults.Find(table))).OfType<ConfigTable>();
         var wanted = new ConfigTables([.. _tables.All.Select(table => WithoutUnchangedEtcd(table, applied.Find(table)))]);
 
@@ -79,7 +90,7 @@ internal sealed class PreparedFile
 
     /// <summary>Drafts the record of this file, and copies of the files that it names by a relative path.</summary>
     /// <exception cref="PgClusterException">Such a file exists neither beside this one nor in the cluster directory.</exception>
-    public void DraftFiles(ClusterFolder folder)
+    public void DraftFiles(ClusterFolder folder, ClusterConfig completed)
     {
         folder.Draft(folder.In(AppliedName), "# The prepared file that was applied last. Do not edit this copy.\n" + _tables.ToToml());
 
@@ -93,7 +104,7 @@ internal sealed class PreparedFile
         {
             foreach (var entry in table.Entries.Where(entry => entry.Key.EndsWith("_file", StringComparison.Ordinal)))
             {
-                if (entry.Value is ConfigValue.Text { Value: [not '/', ..] name } && !ClusterFolder.IsGenerated(name))
+                if (entry.Value is ConfigValue.Text { Value: [not '/', ..] name } && !ClusterFolder.IsGenerated(name, completed))
                 {
                     DraftCopy(folder, $"{table.Section.Name}.{entry.Key}", name, entry.KeyPosition);
                 }
@@ -103,7 +114,15 @@ internal sealed class PreparedFile
 
     public PgClusterException Error(string message) => new(Reason.InvalidConfiguration, $"{Path}: {message}") { Target = Path };
 
-    private ConfigTables Defaults(int postgresVersion) => ConfigTables.Parse(Blueprint(postgresVersion).ToToml(), Path);
+    /// <param name="recorded">The ownership of a running cluster, which a later file need not repeat; null for a new cluster.</param>
+    private ConfigTables Defaults(int postgresVersion, OwnershipConfig? recorded = null)
+    {
+        var blueprint = Blueprint(postgresVersion);
+        return ConfigTables.Parse((blueprint with { Ownership = recorded ?? blueprint.Ownership }).ToToml(), Path);
+    }
+
+    private Owner OwnerOf(string program) =>
+        _tables.Named("ownership").FirstOrDefault()?.Text(program) == "external" ? Owner.External : Owner.Pgcluster;
 
     private ConfigDocument ToDocument(ConfigTables tables, ClusterFolder folder)
     {

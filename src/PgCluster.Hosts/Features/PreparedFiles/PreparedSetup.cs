@@ -14,7 +14,12 @@ internal sealed class PreparedSetup
         _folder = folder;
         File = file;
         var blueprint = file.Blueprint(AnyVersion);
-        if (blueprint.Nodes.Count < (blueprint.Witness is null ? 3 : 2))
+        if (blueprint.Nodes.Count < 2)
+        {
+            throw file.Error("a cluster needs a primary and a standby; list at least two [[nodes]]");
+        }
+
+        if (blueprint is { Nodes.Count: < 3, Witness: null, Ownership.OwnsEtcd: true })
         {
             throw file.Error("etcd needs three hosts to survive the loss of one; list three [[nodes]], or two and a table [[witnesses]]");
         }
@@ -73,7 +78,10 @@ internal sealed class PreparedSetup
         var onHost = host.Files.Select(file => file.Path).Where(path => !IsSupplied(path));
         var walDirectory = host.ServerDirectories is [.., var last] ? last : HostPlatform.Paths.PostgresHome;
         return HostScripts.SurveyNewHost(walDirectory, Config.Postgres.Packages)
-            + HostScripts.SurveyPrepared(Config.Postgres.Locale, onHost);
+            + HostScripts.SurveyPrepared(Config.Postgres.Locale)
+            + HostScripts.SurveyFiles(onHost)
+            + HostScripts.SurveyCertificate(_folder.OnHosts(Config.Certificate.CertFile))
+            + HostScripts.SurveyStore(Config);
     }
 
     public IReadOnlyList<string> DirectoriesOf(string name) => new HostRoles(Config, name).ServerDirectories;
@@ -81,7 +89,7 @@ internal sealed class PreparedSetup
     /// <summary>Drafts the files that the prepared file names, and the passphrase of a new repository.</summary>
     public void DraftFiles(bool isRestore)
     {
-        File.DraftFiles(_folder);
+        File.DraftFiles(_folder, Config);
         var passphrase = _folder.In(BackupDraft.PassphraseFile);
         if (Config.Backup.PassphraseFile == passphrase && _folder.Read(passphrase).Length == 0)
         {
@@ -125,7 +133,7 @@ internal sealed class PreparedSetup
 
     /// <summary>True if the cluster directory gives the hosts this file.</summary>
     private bool IsSupplied(string path) =>
-        _folder.NameOf(path) is { } name && (ClusterFolder.IsGenerated(name) || _folder.Read(_folder.In(name)).Length > 0);
+        _folder.NameOf(path) is { } name && (ClusterFolder.IsGenerated(name, Config) || _folder.Read(_folder.In(name)).Length > 0);
 
     /// <summary>The version of the argument or of postgres.bin_directory; null if neither chooses one.</summary>
     private int? ChooseVersion(int? argument)

@@ -11,7 +11,7 @@ internal sealed class ClusterRemoval(HostRequest request, bool removesData, Time
             // AddAllAsync returns would include such hosts, and are computed again for the others.
             await Fleet.AddAllAsync([], cancellationToken);
             Fleet.Hosts.RemoveAll(host => host.Obstacle is null && host.Survey.Pem("tls/ca.pem").Length == 0);
-            if (Pass(Fleet.Hosts.Select(Fleet.ObstacleOf)))
+            if (Pass(Fleet.Hosts.Select(host => Fleet.ObstacleOf(host) ?? FindOtherStore(host))))
             {
                 var previews = await Fleet.PreviewAsync(name => [UninstallOf(name)], cancellationToken);
                 Pass(previews.Values.SelectMany(results => results[0].Checks));
@@ -21,8 +21,20 @@ internal sealed class ClusterRemoval(HostRequest request, bool removesData, Time
         return CreatePlan(OperationKinds.Uninstall, null, AddSteps);
     }
 
-    // The report is not recorded, because etcd no longer exists.
+    // The report is not recorded, because etcd no longer has the cluster.
     protected override Task RecordAsync(OperationReport report) => Task.CompletedTask;
+
+    /// <summary>An edit of the directory must not direct the removal to keys or to an etcd that are not the cluster's.</summary>
+    private PreflightCheck? FindOtherStore(ManagedHost host)
+    {
+        if (HostRoles.Parse(host.Survey.ConfigText, host.Name)?.Config is not { } present)
+        {
+            return null;
+        }
+
+        var isSame = present.Ownership.Etcd == Folder.Config.Ownership.Etcd && present.Etcd.Namespace == Folder.Config.Etcd.Namespace;
+        return isSame ? null : FolderChecks.Failed($"{host.Name} has another etcd.namespace or ownership.etcd", "undo that edit");
+    }
 
     private void AddSteps()
     {
@@ -36,7 +48,13 @@ internal sealed class ClusterRemoval(HostRequest request, bool removesData, Time
             AddEach("stop", "stop the daemons, PostgreSQL and PgBouncer", [host], name => Fleet.Order(HostTask.Stop, name));
         }
 
-        AddOn(Fleet.Names, "uninstall", $"remove PgCluster and etcd's data, and {(removesData ? "DELETE" : "keep")} the data directories",
+        if (Store.IsExternal && Fleet.Hosts.Count > 0)
+        {
+            Add("keys", $"delete the keys below {Folder.Config.Etcd.Namespace}/ in the external etcd", Store.External.DeleteKeysAsync);
+        }
+
+        var alsoRemoved = Store.IsExternal ? "" : " and etcd's data";
+        AddOn(Fleet.Names, "uninstall", $"remove PgCluster{alsoRemoved}, and {(removesData ? "DELETE" : "keep")} the data directories",
             token => Task.WhenAll(Fleet.Hosts.Select(host => host.UninstallAsync(UninstallOf(host.Name), token))));
     }
 

@@ -27,7 +27,12 @@ internal sealed class HostCleanup(HostPlan plan)
         }
 
         await PlanUnitsAsync(stopsEtcd: Uninstalls && etcd.IsOurs, cancellationToken);
-        if (Host.Node is { } node)
+        if (plan.Order.KeepsServer)
+        {
+            await new AgentWithdrawal(plan).PlanAsync(cancellationToken);
+            HostPlatform.Current.PlanServerRelease(plan, Host.Node!);
+        }
+        else if (Host.Node is { } node)
         {
             PlanServer(node);
         }
@@ -134,7 +139,7 @@ internal sealed class HostCleanup(HostPlan plan)
 
         // A host that was never a member may have the certificates for a forced move.
         var holder = PemText.Read(DurableFile.ReadOrEmpty(EtcdSettings.MemberFiles + "pem"))?.Names[0];
-        if (etcd.IsOurs || (holder == EtcdSettings.MemberSubject && etcd.Foreign is null))
+        if (etcd.IsOurs || (Host.Config.Ownership.OwnsEtcd && holder == EtcdSettings.MemberSubject && etcd.Foreign is null))
         {
             Delete($"{EtcdSettings.Folder}/ca.pem", EtcdSettings.HostFiles + "*", EtcdSettings.MemberFiles + "*");
         }
@@ -147,7 +152,7 @@ internal sealed class HostCleanup(HostPlan plan)
 
     private void DeleteFiles()
     {
-        if (Host.Pooler is { } pooler)
+        if (Host.OwnPooler is { } pooler)
         {
             using var identity = FileSystemIdentity.At(pooler.ConfigFile, plan.Account);
             if (File.Exists(pooler.TemplateFile))

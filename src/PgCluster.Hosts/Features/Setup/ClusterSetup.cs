@@ -1,5 +1,4 @@
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Poolers;
 
 namespace PgCluster.Hosts;
 
@@ -7,33 +6,19 @@ namespace PgCluster.Hosts;
 /// The operation of New-PgCluster. It installs and configures the hosts over ssh, and starts the cluster: with empty servers, with the data
 /// of a backup (-FromBackup), or with the servers that already run on the hosts (-Adopt).
 /// </summary>
-internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest arguments, TimeProvider time) : HostOperation(hosts, time)
+internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest arguments, TimeProvider time) : SetupOperation(hosts, time)
 {
     /// <summary>The arguments, or what a prepared file says in their place.</summary>
     public ClusterSetupRequest Request => field ??= Prepared?.Complete(arguments) ?? arguments;
 
-    public string PasswordFile => Folder.PasswordFile;
-
-    /// <summary>The application's libpq URI on this machine, after the run. The roles of existing data are not known here.</summary>
-    public string ConnectionString
-    {
-        get
-        {
-            var role = Request.HasData ? null : ClusterBlueprint.ApplicationRole;
-            var uri = ClientConnectionString.Build(ClientDriver.Libpq, Folder.Config, new(Request.Database, role, Folder.CaFile));
-            if (role is null)
-            {
-                return uri;
-            }
-
-            return $"{uri}&passfile={string.Join('/', PasswordFile.Split('/').Select(Uri.EscapeDataString))}";
-        }
-    }
+    public override string ConnectionString => Request.HasData
+        ? base.ConnectionString
+        : $"{UriOf(ClusterBlueprint.ApplicationRole)}&passfile={string.Join('/', PasswordFile.Split('/').Select(Uri.EscapeDataString))}";
 
     public override IReadOnlyList<PreflightCheck> Warnings => [.. LostCluster.Warnings, .. base.Warnings];
 
     /// <summary>Null without -FromFile.</summary>
-    private PreparedSetup? Prepared => field ??= arguments.File is null ? null : new(arguments.File, Folder);
+    private PreparedSetup? Prepared => field ??= arguments.File is null || arguments.Adopt ? null : new(arguments.File, Folder);
 
     private LostConfiguration LostCluster => field ??= new(Folder, Fleet, Tasks);
 
@@ -70,7 +55,13 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest argume
         var targets = Request.Nodes.Append(Request.Witness).OfType<string>().Select(SshTarget.Parse).ToList();
         var surveys = targets.Select(target => Fleet.SurveyAsync(target, SurveyScript(target, backup), cancellationToken));
         Fleet.Hosts.AddRange(await Task.WhenAll(surveys));
-        return Assess(backup);
+        var blueprint = Assess(backup);
+        if (blueprint is not null && Store.IsExternal && !Pass(await Store.External.CheckNewAsync(IsContinued, cancellationToken)))
+        {
+            return null;
+        }
+
+        return blueprint;
     }
 
     private string SurveyScript(SshTarget target, Dictionary<string, string> backup)
@@ -119,6 +110,11 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest argume
             return null;
         }
 
+        if (!Pass(FolderChecks.SharedFiles(Folder)) || !CheckCertificates(Fleet.Hosts))
+        {
+            return null;
+        }
+
         if (!Pass(CheckRepository(blueprint)) || !Pass(AddressChecks.Run(Folder.Config, Nodes)))
         {
             return null;
@@ -128,7 +124,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest argume
     }
 
     private static PreflightCheck WithRemedy(PreflightCheck foreignEtcd) =>
-        foreignEtcd with { Remedy = "use hosts without another etcd, or set the cluster up by hand (Get-Help about_PgGuide_configure)" };
+        foreignEtcd with { Remedy = "use hosts without another etcd, or share that etcd with ownership.etcd in a prepared file" };
 
     private bool CheckServers()
     {
@@ -138,7 +134,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest argume
         }
 
         var primary = Nodes.First(node => node.Servers[0].IsPrimary);
-        return Pass(RunningServerChecks.Adoptable(primary, Request.Database, IsContinued));
+        return Pass([.. RunningServerChecks.Adoptable(primary, Request.Database, IsContinued), RunningServerChecks.FindMd5(primary)]);
     }
 
     // Version 0 stands for "none is offered". CheckHost then refuses the plan.
@@ -356,7 +352,9 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest argume
     private void AddHostSteps(int version)
     {
         var userId = RepositoryChecks.UserId(Nodes);
-        AddEach("install", Invariant($"install PostgreSQL {version}, PgBouncer, etcd and PgCluster"), Fleet.Hosts,
+        var ownership = Folder.Config.Ownership;
+        var programs = (ownership.OwnsPoolers ? ", PgBouncer" : "") + (ownership.OwnsEtcd ? ", etcd" : "");
+        AddEach("install", Invariant($"install PostgreSQL {version}{programs} and PgCluster"), Fleet.Hosts,
             name => Fleet.Order(HostTask.Install, name) with { PostgresVersion = version, PostgresUserId = userId });
         AddEach("files", $"copy the certificates to {HostTexts.Folder}", Fleet.Hosts, name => Fleet.Order(HostTask.Credentials, name));
         if (Request.Adopt)
@@ -366,7 +364,7 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest argume
         }
 
         var identity = EtcdIdentity.OfCreation(Request.Name, Fleet.Hosts.Select(host => host.Survey.Etcd.Settings));
-        AddEach("services", "configure and start etcd, PgBouncer and the daemons", Fleet.Hosts,
+        AddEach("services", "configure and start the services", Fleet.Hosts,
             name => Fleet.Order(HostTask.Configure, name) with
             {
                 IsNewCluster = true, RestrictsPeers = true, EtcdToken = identity, Directories = Prepared?.DirectoriesOf(name) ?? [],

@@ -37,12 +37,49 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
         }
     }
 
+    /// <summary>Verifies the arguments for servers that have a manager, whose configuration takes the place of most.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
+    public void VerifyWithManager()
+    {
+        if (FindWrongName() is { } error)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, error);
+        }
+
+        if (AllowFrom.Count > 0 || Witness is not null || VirtualAddress is not null)
+        {
+            throw new PgClusterException(
+                Reason.InvalidArgument,
+                "Patroni or agents of PgCluster manage these servers, and their access rules and hosts stay; "
+                    + "omit -AllowFrom, -Witness and -VirtualAddress");
+        }
+    }
+
+    /// <summary>The chosen database. Without a choice, it is the one with the cluster's name, or else postgres.</summary>
+    public string DatabaseOf(IEnumerable<string> existing) => Database != Name || existing.Contains(Name) ? Database : "postgres";
+
+    private string? FindWrongName()
+    {
+        if (Array.Find([Name, Database], name => !SshTarget.IsName(name) || name == "pgbouncer") is not { } odd)
+        {
+            return null;
+        }
+
+        return $"'{odd}' is not a valid cluster or database name; expected up to 63 letters, digits, '.', '-' and '_' "
+            + "(pgbouncer is reserved)";
+    }
+
     private string? FindError()
     {
-        if (Array.Find([Name, Database], name => !SshTarget.IsName(name) || name == "pgbouncer") is { } odd)
+        if (FindWrongName() is { } error)
         {
-            return $"'{odd}' is not a valid cluster or database name; expected up to 63 letters, digits, '.', '-' and '_' "
-                + "(pgbouncer is reserved)";
+            return error;
+        }
+
+        if (Adopt && (AllowFrom.Count == 0 || File is not null))
+        {
+            return "neither Patroni nor an agent of PgCluster runs on these hosts, so they get new poolers; "
+                + "name the applications' networks in -AllowFrom, and omit -FromFile";
         }
 
         if (AllowFrom.FirstOrDefault(network => HostPort.NetworkOf(network) is null) is { } wrong)
@@ -60,7 +97,8 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
             return "a virtual address belongs to the new hosts; omit -VirtualAddress, and set virtual_address.ip after you have added them";
         }
 
-        if (Nodes.Count < (Witness is null ? 3 : 2) && !IsSingleServer)
+        // A prepared file has its own rule, because it may name an external etcd.
+        if (Nodes.Count < (Witness is null ? 3 : 2) && !IsSingleServer && File is null)
         {
             return $"at least 3 hosts are required for etcd to survive the loss of one, but {Nodes.Count} were given; "
                 + "add hosts, or use two nodes and -Witness";

@@ -10,9 +10,8 @@ internal static class RunningServerChecks
     {
         if (hosts.FirstOrDefault(host => host.Servers.Count != 1) is { } odd)
         {
-            var sockets = HostPlatform.Paths.SocketDirectory;
             yield return new("OneServer", CheckStatus.Failed,
-                $"found {odd.Servers.Count} servers on {odd.Name} that the user postgres can connect to in {sockets}",
+                $"found {odd.Servers.Count} servers on {odd.Name} that the user postgres can connect to over a Unix socket",
                 "run exactly one server on each host, and let the user postgres connect without a password", Reason.PostgresUnavailable);
             yield break;
         }
@@ -56,12 +55,18 @@ internal static class RunningServerChecks
                 "AgentRole", CheckStatus.Failed, $"the SQL role {ClusterBlueprint.AgentRole} already exists, and adoption would alter it",
                 "rename or drop that role");
         }
+    }
 
-        if (primary.RolesWithMd5Password.Any())
+    /// <summary>Null if every role could log in through a new pooler.</summary>
+    public static PreflightCheck? FindMd5(HostSurvey primary)
+    {
+        if (!primary.RolesWithMd5Password.Any())
         {
-            yield return new("Md5Passwords", CheckStatus.Warning,
-                $"the poolers require SCRAM, but these SQL roles have MD5 passwords: {string.Join(", ", primary.RolesWithMd5Password)}",
-                "set their passwords again with password_encryption = 'scram-sha-256' before the adoption");
+            return null;
         }
+
+        return new("Md5Passwords", CheckStatus.Warning,
+            $"the poolers require SCRAM, but these SQL roles have MD5 passwords: {string.Join(", ", primary.RolesWithMd5Password)}",
+            "set their passwords again with password_encryption = 'scram-sha-256' before the adoption");
     }
 }

@@ -17,20 +17,21 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
     private bool _startsArchiving;
     private bool _needsBackup;
 
-    /// <summary>True if any host has an expired certificate.</summary>
     /// <summary>A file to apply to the cluster directory first; null for none.</summary>
     public PreparedFile? Prepared { get; init; }
 
+    /// <summary>True if any host has an expired certificate.</summary>
     protected bool HasExpired => Fleet.Hosts.Exists(Fleet.HasExpiredCertificate);
 
     /// <summary>True if the other members are too few for a quorum while one member restarts.</summary>
-    protected bool IsQuorumFragile => Store.Members.Keys.Except(Fleet.Excluded).Count() - 1 <= Store.Members.Count / 2;
+    protected bool IsQuorumFragile =>
+        !Store.IsExternal && Store.Members.Keys.Except(Fleet.Excluded).Count() - 1 <= Store.Members.Count / 2;
 
     private IReadOnlyList<string> DueCertificates => field ??= Folder.Authorities.Due(Folder.Config);
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
-        if (DraftPreparedFile() && CheckDirectory() && Pass(await Fleet.AddAllAsync([], cancellationToken)))
+        if (DraftPreparedFile() && CheckDirectory() && Pass(await Fleet.AddAllAsync([], cancellationToken)) && PlanExternalCertificate())
         {
             await InspectAsync(cancellationToken);
             Pass(SiteCheckup.FindUnknownSites(Folder.Config));
@@ -40,7 +41,9 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
         return CreatePlan(OperationKinds.UpdateHosts, null, () =>
         {
             AddCertificateSteps();
+            AddStepsBeforeHosts();
             AddHostSteps(everyHost: false);
+            AddStepsAfterHosts();
             AddVerify();
         });
     }
@@ -153,6 +156,60 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
         return isRootDue || Folder.Authorities.ExpireSoon || HasExpired;
     }
 
+    /// <summary>False if the external certificate cannot be used. See <see cref="CertificateChange"/>.</summary>
+    private bool PlanExternalCertificate()
+    {
+        if (Certificates.BeginsExternal || Certificates.ReplacesExternal)
+        {
+            Fleet.TransitionalAuthorities = Certificates.TransitionalAuthorities();
+        }
+
+        if (Certificates.BeginsExternal || Certificates.EndsExternal)
+        {
+            Pass(new PreflightCheck("OtherCredentials", CheckStatus.Warning,
+                "applications and exported credentials that trust only the present certificate's CA cannot open new connections",
+                "first give the applications a file with both CAs, and export the credentials again afterwards"));
+        }
+
+        return Pass(Certificates.FindExcluded()) && CheckCertificates(Fleet.Hosts);
+    }
+
+    private void AddStepsBeforeHosts()
+    {
+        if (Fleet.TransitionalAuthorities is not null || Certificates.EndsExternal)
+        {
+            // The order uses the host's present configuration, which names the file that is in use.
+            AddEach("trust", "trust the CAs of the old and the new certificate",
+                Fleet.Hosts.FindAll(host => Certificates.WidenedTrustOf(host).Count > 0),
+                name => new(HostTask.Credentials, name, Config: null) { Files = Certificates.WidenedTrustOf(Fleet[name]) });
+        }
+
+        if (Certificates.EndsExternal)
+        {
+            Add("present", "let the servers present their own certificates", token => Tasks.SetAsync(Certificates.Settings, token));
+        }
+    }
+
+    private void AddStepsAfterHosts()
+    {
+        if (Certificates.BeginsExternal)
+        {
+            Add("present", "let the servers present the external certificate", token => Tasks.SetAsync(Certificates.Settings, token));
+        }
+
+        if (Fleet.TransitionalAuthorities is not null)
+        {
+            AddOn(Fleet.Names, "distrust", "trust only the CA of the new certificate", async token =>
+            {
+                Fleet.TransitionalAuthorities = null;
+                foreach (var host in Fleet.Hosts)
+                {
+                    await host.RunAsync(Fleet.UpdateOf(host.Name), token);
+                }
+            });
+        }
+    }
+
     /// <summary>False if the file has a change that cannot be applied.</summary>
     private bool DraftPreparedFile()
     {
@@ -168,7 +225,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
         }
 
         Folder.Document = document;
-        Prepared.DraftFiles(Folder);
+        Prepared.DraftFiles(Folder, document.Config);
         return true;
     }
 
@@ -218,6 +275,12 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
     private async Task InspectClusterAsync(CancellationToken cancellationToken)
     {
         await ObserveAsync([], cancellationToken);
+        if (Store.IsExternal && !await Store.HasKeyAsync(StoreKeys.Cluster, cancellationToken))
+        {
+            Pass(new PreflightCheck(ExternalStore.CheckName, CheckStatus.Failed, "the etcd at etcd.endpoints does not know this cluster",
+                "correct that option; if etcd has lost its data, run Repair-PgCluster", Reason.ForeignServer));
+        }
+
         DraftLimits(await Store.ListAsync(StoreKeys.Health, cancellationToken));
         if (!await Store.HasMembersAsync(Store.Members, cancellationToken) || Store.Members.Keys.Intersect(Fleet.WithoutEtcdData).Any())
         {

@@ -33,7 +33,12 @@ internal sealed class DebianPlatform : IHostPlatform
 
     public IReadOnlyList<string> OwnFiles => [PackageInstallation.NoServerFile];
 
+    public string VipManagerFile => "/etc/default/vip-manager.yml";
+
     public bool Supports(HostSurvey host) => host.Families.Contains("debian");
+
+    public bool IsCreatedByPackages(string path) => path.TrimEnd('/')
+        is "/var/log/postgresql" or "/etc/ssl/certs/ssl-cert-snakeoil.pem" or "/etc/ssl/private/ssl-cert-snakeoil.key";
 
     public IReadOnlyList<string> PackagesOf(HostRoles host)
     {
@@ -43,7 +48,7 @@ internal sealed class DebianPlatform : IHostPlatform
             packages.AddRange("logrotate", BackupPackage);
         }
 
-        if (host.Pooler is not null)
+        if (host.OwnPooler is not null)
         {
             packages.Add(PoolerPackage);
         }

@@ -77,6 +77,14 @@ internal sealed class PackageInstallation(HostPlan plan)
             return null;
         }
 
+        // Another vendor's package has put this version where Debian's would, and apt could replace it only by removing it. A package of
+        // Debian whose installation was interrupted has the program too, and must be completed.
+        var hasProgram = File.Exists(Path.Combine(HostPlatform.Paths.BinDirectoryOf(version), "postgres"));
+        if (hasProgram && !File.Exists(Invariant($"/var/lib/dpkg/info/postgresql-{version}.list")))
+        {
+            return null;
+        }
+
         return new(installed, DataVersion.Read(plan.Host.Node!.DataDirectory), version);
     }
 

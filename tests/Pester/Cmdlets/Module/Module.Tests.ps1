@@ -51,7 +51,7 @@ BeforeDiscovery {
         'Invoke-PgRoleAdjustment' = 'ConfigFile', 'Confirm', 'Connection', 'MaxSteps', 'Reason', 'WhatIf'
         'Measure-PgWriteGap'    = 'ConfigFile', 'Connection', 'PassThru', 'PauseBetweenCommits', 'ScriptBlock', 'Uri', 'Writers'
         'New-PgCluster'         = 'Adopt', 'AllowFrom', 'BackupOption', 'BackupRepository', 'Confirm', 'Database', 'FromBackup', 'FromFile',
-            'Name', 'Node', 'Package', 'PassphraseFile', 'Path', 'PostgresVersion', 'Reason', 'VirtualAddress', 'WhatIf', 'Witness'
+            'Name', 'Node', 'Package', 'PassphraseFile', 'Path', 'PostgresVersion', 'Reason', 'Undo', 'VirtualAddress', 'WhatIf', 'Witness'
         'New-PgClusterConfig'   =
             'AgentPort', 'Confirm', 'EtcdEndpoint', 'Force', 'HttpPort', 'Name', 'Node', 'Option', 'Path', 'Pooler', 'WhatIf'
         'New-PgClusterCertificate' = 'ConfigFile', 'Confirm', 'Days', 'Force', 'Name', 'Path', 'Reader', 'WhatIf'

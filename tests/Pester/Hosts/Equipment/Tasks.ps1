@@ -121,7 +121,8 @@ function Test-HostLoss([string] $Address) {
 }
 
 # Kills a command once at each moment that -At matches, and repeats it until it finishes. Returns the moments; see Client.ps1.
-function Invoke-Interrupted([string] $Command, [string] $At = '.') {
+# With -Once, the command is not repeated.
+function Invoke-Interrupted([string] $Command, [string] $At = '.', [scriptblock] $AfterKill = {}, [switch] $Once) {
     $PSNativeCommandUseErrorActionPreference = $false
     $kills = New-Item "$env:BED/kills" -Force
     $killed = 137
@@ -129,8 +130,12 @@ function Invoke-Interrupted([string] $Command, [string] $At = '.') {
     $killableClient = "$PSScriptRoot/Interruption/Client.ps1"
     do {
         $output = env @killVariables setsid @Pwsh -NoProfile -NonInteractive -File $killableClient (Get-PackedModule) $Command 2>&1
-    } while ($LASTEXITCODE -eq $killed)
-    if ($LASTEXITCODE) {
+        $status = $LASTEXITCODE
+        if ($status -eq $killed) {
+            $null = & $AfterKill
+        }
+    } while ($status -eq $killed -and -not $Once)
+    if ($status -notin 0, $killed) {
         throw "$Command failed after the kills at $(Get-Content $kills): $output"
     }
     [IO.File]::ReadAllLines($kills) | Select-Object -Unique

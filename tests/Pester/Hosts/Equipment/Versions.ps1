@@ -31,11 +31,15 @@ function Get-ServiceProcess {
     Invoke-OnHost $hosts 'systemctl show -p MainPID etcd pgbouncer pgcluster-supervise; head -n 1 /run/postgresql/.s.PGSQL.5432.lock'
 }
 
-# PostgreSQL 17.12 gives every new column the option pg_attver, which pg_upgrade 18.6 cannot restore. A rehearsal on the schema alone
-# would create the columns again, so the scenarios use -WithData or -SkipRehearsal.
 function Initialize-Table {
     psql -Xqc 'CREATE TABLE writes (writer text, id int)' (Get-Uri (Get-Address pg01))
     Invoke-AsPostgres 'CREATE TABLE orders AS SELECT generate_series(1, 100) AS id'
+    Clear-ColumnOption
+}
+
+# PostgreSQL 17.12 gives every new column the option pg_attver, which pg_upgrade 18.6 cannot restore. A rehearsal on the schema alone
+# would create the columns again, so the scenarios use -WithData or -SkipRehearsal.
+function Clear-ColumnOption {
     foreach ($database in 'shop', 'postgres', 'template1') {
         $update = "UPDATE pg_attribute SET attoptions = NULL WHERE attrelid >= 16384 AND attoptions::text ~ 'pg_attver'"
         Invoke-AsPostgres "\c $database`n$update"

@@ -32,15 +32,22 @@ function Get-Problem {
     )
 }
 
+function Test-Healthy {
+    try {
+        (Test-PgCluster -ErrorAction Stop) -and -not (Get-PgCluster).SuspendedNodes
+    }
+    catch {
+        $false
+    }
+}
+
 function Wait-Healthy {
-    Wait-Until {
-        try {
-            (Test-PgCluster -ErrorAction Stop) -and -not (Get-PgCluster).SuspendedNodes
-        }
-        catch {
-            $false
-        }
-    } 'every check to pass'
+    try {
+        Wait-Until { Test-Healthy } 'every check to pass'
+    }
+    catch {
+        throw "${_}: $((Get-Problem) -join '; ')"
+    }
     $null = Wait-PgClusterNode -Timeout 2m
 }
 
@@ -62,11 +69,18 @@ function Restart-BedHost([string] $Name) {
     Wait-Until { (Get-BootId $Name) -notin $before, $null } "$Name to boot again"
 }
 
+# A cluster that is being adopted has no session yet.
+function Get-HistoryIfConnected {
+    if (Get-PgClusterSession) {
+        Get-PgClusterHistory
+    }
+}
+
 # Runs an action while a client writes through each URI. Returns the errors, lost commits and longest wait of each client, and the
 # history meanwhile.
 function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action, [scriptblock] $Until = { Wait-Healthy }) {
     $id = [guid]::NewGuid().ToString('n')
-    $known = (Get-PgClusterHistory).Id
+    $known = (Get-HistoryIfConnected).Id
     $anyUri = @($Uris.Values)[0]
     psql -Xqc 'SET LOCAL client_min_messages = warning; CREATE TABLE IF NOT EXISTS writes (writer text, id int)' $anyUri
     $writers = [ordered]@{}
@@ -104,7 +118,7 @@ function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action, 
         }
     }
 
-    $history = Get-PgClusterHistory | Where-Object Id -NotIn $known
+    $history = Get-HistoryIfConnected | Where-Object Id -NotIn $known
     [pscustomobject]@{ Clients = @($clients); History = @($history | ForEach-Object { "$($_.Kind) $($_.Outcome): $($_.Why) $($_.Error)" }) }
 }
 

@@ -38,7 +38,7 @@ foreach ($name in 'pg02', 'pg03') {
 $started = $hosts | ForEach-Object { Invoke-Sql $_ 'SELECT pg_postmaster_start_time()' }
 $seen.WithoutAdopt = "$(Get-ErrorOf { New-PgCluster shop -Node $hosts -AllowFrom 10.0.0.0/24 })"
 $seen.OtherDatabase = "$(Get-ErrorOf { New-PgCluster shop -Node $hosts -AllowFrom 10.0.0.0/24 -Adopt -Database typo })"
-$example = (Get-Help New-PgCluster).Examples.Example | Where-Object Code -Match '-Adopt'
+$example = (Get-Help New-PgCluster).Examples.Example | Where-Object Code -Match '-AllowFrom .* -Adopt'
 $shop = & ([scriptblock]::Create($example.Code))
 $seen.NoRestart = "$started" -eq "$($hosts | ForEach-Object { Invoke-Sql $_ 'SELECT pg_postmaster_start_time()' })"
 $seen.Problems = Get-Problem

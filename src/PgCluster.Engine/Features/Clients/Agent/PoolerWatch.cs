@@ -120,7 +120,7 @@ internal sealed class PoolerWatch(
             var interval = _addressResult is { IsFailure: true } ? ProbeTiming.Busy : ProbeTiming.Idle;
             await Task.Delay(time.AlignToTick(interval), time, cancellationToken);
             _addressResult = !HoldsAddress && _probe.Status is { Route: { } route, Result.IsSuccess: true }
-                ? await client.QueryAsync(new(address.Host, address.Port, route.Database) { CaFile = route.CaFile }, cancellationToken)
+                ? await client.QueryAsync(route.Through(address), cancellationToken)
                 : null;
         }
     }

@@ -45,7 +45,7 @@ internal static class SettingPolicy
     /// <param name="config">Null to assume that the cluster has both.</param>
     public static bool IsMerged(string name, ClusterConfig? config) => name switch
     {
-        "ssl" or "ssl_cert_file" or "ssl_key_file" => config?.Postgres.CaFile.Length == 0,
+        "ssl" or "ssl_cert_file" or "ssl_key_file" => config is { Postgres.CaFile.Length: 0, Certificate.IsExternal: false },
         "archive_mode" or "archive_command" or "archive_library" or "restore_command" => config?.Backup.IsEnabled == false,
         _ => !BelongsToHost(name),
     };

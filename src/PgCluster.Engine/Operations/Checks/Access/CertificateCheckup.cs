@@ -43,14 +43,27 @@ internal static class CertificateCheckup
         {
             Postgres => "renew the file in ssl_cert_file if necessary, and run SELECT pg_reload_conf() on that node",
             PgBouncer => "renew the file in client_tls_cert_file if necessary, and reload PgBouncer",
-            Etcd => "run Update-PgCluster; without a cluster directory, replace the certificate and key that etcd itself uses",
+            Etcd => "run Update-PgCluster; for an external etcd, or without a cluster directory, replace the files that etcd itself uses",
+            External => "get a new certificate from its CA and replace the files; for those in the cluster directory, run Update-PgCluster",
             "tls.ca_file" or "etcd.ca_file" =>
                 "add a new CA to that file on every host, then issue each host a certificate from the new CA",
+            "etcd.cert_file" =>
+                "run Update-PgCluster; for an external etcd, or without a cluster directory, first get a new certificate from etcd's CA",
             _ => "renew the certificate (New-PgClusterCertificate -Force), replace the files, and reload PostgreSQL and PgBouncer",
         };
         if (file is { Option: Postgres or PgBouncer or Etcd, Problem.Length: > 0 })
         {
             return new(Name, CheckStatus.Warning, $"could not read {subject} {host}: {file.Problem}", "run the check again");
+        }
+
+        if (file is { Option: External, Problem.Length: > 0 })
+        {
+            return new(
+                "ApplicationCertificate", CheckStatus.Failed, $"applications cannot verify {host} with {External}: {file.Problem}",
+                "correct the files of [certificate], or the ssl_cert_file or template that names another, and run Update-PgCluster")
+            {
+                Node = host,
+            };
         }
 
         if (file.Problem.Length > 0)

@@ -8,4 +8,10 @@ internal sealed record CertificateExpiry(string Option, DateTimeOffset At, strin
     public const string Postgres = "PostgreSQL";
     public const string PgBouncer = "PgBouncer";
     public const string Etcd = "etcd";
+
+    /// <summary>The option of an external certificate.</summary>
+    public const string External = "certificate.cert_file";
+
+    /// <summary>The hash of a certificate that a port presents; empty if it is unknown.</summary>
+    public string Thumbprint { get; init; } = "";
 }

@@ -1,0 +1,137 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace PgCluster.Adapters.Certificates;
+
+/// <summary>Verifies the certificate of another CA as an application with sslmode=verify-full would.</summary>
+/// <param name="chain">The certificate in PEM, followed by its intermediates.</param>
+/// <param name="authorities">The root CAs in PEM.</param>
+internal sealed class ExternalCertificate(string chain, string authorities)
+{
+    private const string ForServers = "1.3.6.1.5.5.7.3.1";
+
+    /// <summary>The private key in PEM; null to leave it unchecked.</summary>
+    public string? Key { get; init; }
+
+    /// <summary>True to verify an expired certificate as of its last valid second.</summary>
+    public bool MayHaveExpired { get; init; }
+
+    /// <summary>Why a server could not present the certificate, or a client would reject it; null if both work.</summary>
+    /// <param name="names">The DNS names for which it must be valid.</param>
+    public string? FindFault(IEnumerable<string> names, DateTimeOffset now)
+    {
+        var certificates = new X509Certificate2Collection();
+        var roots = new X509Certificate2Collection();
+        try
+        {
+            certificates.ImportFromPem(chain);
+            roots.ImportFromPem(authorities);
+            if (MayHaveExpired)
+            {
+                now = certificates.Select(one => new DateTimeOffset(one.NotAfter).AddSeconds(-1)).Append(now).Min();
+            }
+
+            return FindWrongFormat(certificates, roots)
+                ?? FindWrongKey()
+                ?? FindWrongDate(certificates, now)
+                ?? FindBrokenChain(certificates, roots, now)
+                ?? FindMissingName(certificates[0], names);
+        }
+        catch (CryptographicException e)
+        {
+            return $"a certificate is damaged ({e.Message.TrimEnd('.')})";
+        }
+        finally
+        {
+            foreach (var certificate in certificates.Concat(roots))
+            {
+                certificate.Dispose();
+            }
+        }
+    }
+
+    /// <summary>The hash of a certificate in PEM, as <see cref="ServedCertificates"/> reports it. Null if the key does not match.</summary>
+    public static string? ThumbprintOf(string certificate, string key)
+    {
+        try
+        {
+            using var withKey = X509Certificate2.CreateFromPem(certificate, key);
+            return withKey.GetCertHashString(HashAlgorithmName.SHA256);
+        }
+        catch (Exception e) when (e is CryptographicException or ArgumentException)
+        {
+            return null;
+        }
+    }
+
+    private static string? FindWrongFormat(X509Certificate2Collection certificates, X509Certificate2Collection roots)
+    {
+        if (certificates.Count > 0 && roots.Count > 0)
+        {
+            return null;
+        }
+
+        var option = certificates.Count == 0 ? "cert_file" : "ca_file";
+        return $"certificate.{option} has no certificate in PEM (convert DER and PKCS #12 files with openssl)";
+    }
+
+    private string? FindWrongKey()
+    {
+        if (Key is null || ThumbprintOf(chain, Key) is not null)
+        {
+            return null;
+        }
+
+        return Key.Contains("ENCRYPTED", StringComparison.Ordinal)
+            ? "certificate.key_file is encrypted (remove its passphrase with openssl pkey)"
+            : "certificate.key_file does not belong to the first certificate in certificate.cert_file";
+    }
+
+    private static string? FindWrongDate(X509Certificate2Collection certificates, DateTimeOffset now)
+    {
+        foreach (var certificate in certificates)
+        {
+            var (from, until) = (new DateTimeOffset(certificate.NotBefore), new DateTimeOffset(certificate.NotAfter));
+            if (now < from || now > until)
+            {
+                return $"the certificate {certificate.Subject} is valid only from {from.UtcDateTime:u} until {until.UtcDateTime:u}";
+            }
+        }
+
+        return null;
+    }
+
+    private static string? FindBrokenChain(X509Certificate2Collection certificates, X509Certificate2Collection roots, DateTimeOffset now)
+    {
+        using var verifier = new X509Chain();
+        var policy = verifier.ChainPolicy;
+        policy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+        policy.RevocationMode = X509RevocationMode.NoCheck;
+        policy.DisableCertificateDownloads = true;
+        policy.VerificationTime = now.LocalDateTime;
+        policy.ApplicationPolicy.Add(new(ForServers));
+        policy.CustomTrustStore.AddRange(roots);
+        policy.ExtraStore.AddRange(certificates);
+        if (verifier.Build(certificates[0]))
+        {
+            return null;
+        }
+
+        var faults = verifier.ChainStatus.Select(status => status.Status).ToList();
+        if (faults.Contains(X509ChainStatusFlags.PartialChain) || faults.Contains(X509ChainStatusFlags.UntrustedRoot))
+        {
+            var issuer = verifier.ChainElements[^1].Certificate.Issuer;
+            return $"its issuer {issuer} is neither a root in certificate.ca_file nor an intermediate in certificate.cert_file";
+        }
+
+        return faults.Contains(X509ChainStatusFlags.NotValidForUsage)
+            ? "it is not a server certificate (serverAuth)"
+            : $"its chain is invalid ({string.Join(", ", faults)})";
+    }
+
+    private static string? FindMissingName(X509Certificate2 certificate, IEnumerable<string> names)
+    {
+        var missing = string.Join(", ", names.Where(name => !certificate.MatchesHostname(name)));
+        return missing.Length == 0 ? null : $"it is not valid for {missing}";
+    }
+}

@@ -1,0 +1,105 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using PgCluster.Adapters.Certificates;
+
+namespace PgCluster.Tests.Unit.Hosts;
+
+public sealed class ExternalCertificateTests
+{
+    private const string ForClients = "1.3.6.1.5.5.7.3.2";
+
+    private static readonly DateTimeOffset Issued = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+    private static readonly X509Certificate2 Root = Issue("root", issuer: null, Authority());
+    private static readonly X509Certificate2 Intermediate = Issue("intermediate", Root, Authority());
+    private static readonly X509Certificate2 Leaf = Issue("leaf", Intermediate, Wildcard());
+
+    [Fact]
+    public void A_wildcard_with_its_intermediate_is_accepted_in_any_line_ending()
+    {
+        var chain = ("Bag Attributes\n" + Pem(Leaf, Intermediate)).ReplaceLineEndings("\r\n");
+
+        Assert.Null(FindFault(new(chain, Pem(Root)) { Key = KeyOf(Leaf) }));
+    }
+
+    [Fact]
+    public void A_missing_intermediate_is_named() =>
+        Assert.StartsWith("its issuer CN=intermediate is neither", FindFault(new(Pem(Leaf), Pem(Root))));
+
+    [Fact]
+    public void Another_root_is_refused() =>
+        Assert.StartsWith("its issuer CN=root", FindFault(new(Pem(Leaf, Intermediate), Pem(Issue("other", null, Authority())))));
+
+    [Fact]
+    public void A_chain_in_reverse_order_does_not_match_the_key() =>
+        Assert.Contains("does not belong to the first", FindFault(new(Pem(Intermediate, Leaf), Pem(Root)) { Key = KeyOf(Leaf) }));
+
+    [Fact]
+    public void An_encrypted_key_is_named()
+    {
+        using var key = Leaf.GetECDsaPrivateKey()!;
+        var encrypted = key.ExportEncryptedPkcs8PrivateKeyPem("secret", new(PbeEncryptionAlgorithm.Aes128Cbc, HashAlgorithmName.SHA256, 1));
+
+        Assert.Contains("is encrypted", FindFault(new(Pem(Leaf, Intermediate), Pem(Root)) { Key = encrypted }));
+    }
+
+    [Fact]
+    public void A_file_that_is_not_PEM_is_named() =>
+        Assert.StartsWith("certificate.cert_file has no certificate", FindFault(new(Convert.ToBase64String(Leaf.RawData), Pem(Root))));
+
+    [Fact]
+    public void A_certificate_for_clients_is_refused()
+    {
+        using var client = Issue("client", Root, Wildcard(), new X509EnhancedKeyUsageExtension([new(ForClients)], critical: false));
+
+        Assert.Contains("not a server certificate", FindFault(new(Pem(client), Pem(Root))));
+    }
+
+    [Theory]
+    [InlineData("pg01.db.example.com", -1, "is valid only from")]
+    [InlineData("pg01.db.example.com", 91, "is valid only from")]
+    [InlineData("shop.example.com", 1, "it is not valid for shop.example.com")]
+    public void The_dates_and_the_names_must_fit(string name, int day, string fault) =>
+        Assert.Contains(fault, new ExternalCertificate(Pem(Leaf, Intermediate), Pem(Root)).FindFault([name], Issued.AddDays(day)));
+
+    [Fact]
+    public void A_certificate_that_may_have_expired_is_still_checked_otherwise()
+    {
+        var later = Issued.AddDays(200);
+
+        Assert.Null(new ExternalCertificate(Pem(Leaf, Intermediate), Pem(Root)) { MayHaveExpired = true }.FindFault([], later));
+        Assert.StartsWith("its issuer", new ExternalCertificate(Pem(Leaf), Pem(Root)) { MayHaveExpired = true }.FindFault([], later));
+    }
+
+    private static string? FindFault(ExternalCertificate certificate) => certificate.FindFault(["pg01.db.example.com"], Issued.AddDays(1));
+
+    private static string Pem(params X509Certificate2[] chain) => string.Concat(chain.Select(one => one.ExportCertificatePem() + "\n"));
+
+    private static string KeyOf(X509Certificate2 certificate)
+    {
+        using var key = certificate.GetECDsaPrivateKey()!;
+        return key.ExportPkcs8PrivateKeyPem();
+    }
+
+    private static X509BasicConstraintsExtension Authority() => X509BasicConstraintsExtension.CreateForCertificateAuthority();
+
+    private static X509Extension Wildcard()
+    {
+        var names = new SubjectAlternativeNameBuilder();
+        names.AddDnsName("*.db.example.com");
+        return names.Build();
+    }
+
+    private static X509Certificate2 Issue(string name, X509Certificate2? issuer, params X509Extension[] extensions)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=" + name, key, HashAlgorithmName.SHA256);
+        Array.ForEach(extensions, request.CertificateExtensions.Add);
+        if (issuer is null)
+        {
+            return request.CreateSelfSigned(Issued, Issued.AddDays(90));
+        }
+
+        using var signed = request.Create(issuer, Issued, Issued.AddDays(90), [(byte)name.Length]);
+        return signed.CopyWithPrivateKey(key);
+    }
+}
