@@ -30,7 +30,7 @@ def load_config(pid: str) -> Config:
     """Patroni's own code merges the files and the environment of the process."""
     process = Path("/proc", pid)
     variables = (process / "environ").read_text().split("\0")
-    os.environ.update(variable.split("=", 1) for variable in variables if "=" in variable)
+    os.environ.update(dict(variable.split("=", 1) for variable in variables if "=" in variable))
     os.chdir(process / "cwd")
 
     # The first two arguments are the interpreter and the program.
