@@ -24,15 +24,22 @@ internal static class CertificateFiles
         var thumbprint = ThumbprintOfExternal(config);
         var other = served.FirstOrDefault(port => port.Thumbprint.Length > 0 && port.Thumbprint != thumbprint);
         var mismatch = other is null ? "" : $"{other.Option} presents another certificate";
-        return expiry with { Problem = FindFaultOfExternal(config, files.NamesOf(host), now) ?? mismatch };
+        return expiry with { Problem = FindFaultOfExternal(config, host, now) ?? mismatch };
     }
 
-    /// <inheritdoc cref="ExternalCertificate.FindFault"/>
-    public static string? FindFaultOfExternal(ClusterConfig config, IEnumerable<string> names, DateTimeOffset now)
+    /// <summary>Why an application or a pooler would reject this host's external certificate; null if both accept it.</summary>
+    /// <param name="host">The name of its node or pooler.</param>
+    public static string? FindFaultOfExternal(ClusterConfig config, string host, DateTimeOffset now)
     {
+        var files = config.Certificate;
+        List<string> names = [.. files.NamesOf(host)];
+        if (config.NeedsCertifiedAddress && config.Nodes.FirstOrDefault(node => node.Name == host) is { } self)
+        {
+            names.Add(self.Host);
+        }
+
         try
         {
-            var files = config.Certificate;
             var certificate = new ExternalCertificate(ConfiguredFile.ReadAllText(files.CertFile), ConfiguredFile.ReadAllText(files.CaFile))
             {
                 Key = ConfiguredFile.ReadAllText(files.KeyFile),

@@ -5,9 +5,11 @@ namespace PgCluster.Adapters.Certificates;
 /// <summary>
 /// Reloads PostgreSQL or PgBouncer when another tool has renewed the external certificate on this host. A reload keeps all connections.
 /// </summary>
+/// <param name="host">The name of this host's node, or of its pooler if it has no node.</param>
 /// <param name="program">The program's name.</param>
 /// <param name="address">The address at which it presents the certificate.</param>
-internal sealed partial class CertificateRenewal(ClusterConfig config, string program, HostPort address, TimeProvider time, ILogger logger)
+internal sealed partial class CertificateRenewal(
+    ClusterConfig config, string host, string program, HostPort address, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
@@ -46,7 +48,7 @@ internal sealed partial class CertificateRenewal(ClusterConfig config, string pr
         }
 
         // The poolers, the standbys and the applications would reject new connections.
-        if (CertificateFiles.FindFaultOfExternal(config, [], time.GetUtcNow()) is { } fault)
+        if (CertificateFiles.FindFaultOfExternal(config, host, time.GetUtcNow()) is { } fault)
         {
             if (fault != _loggedFault)
             {

@@ -17,7 +17,7 @@ internal sealed class ExternalCertificate(string chain, string authorities)
     public bool MayHaveExpired { get; init; }
 
     /// <summary>Why a server could not present the certificate, or a client would reject it; null if both work.</summary>
-    /// <param name="names">The DNS names for which it must be valid.</param>
+    /// <param name="names">The DNS names and addresses for which it must be valid.</param>
     public string? FindFault(IEnumerable<string> names, DateTimeOffset now)
     {
         var certificates = new X509Certificate2Collection();
@@ -61,6 +61,20 @@ internal sealed class ExternalCertificate(string chain, string authorities)
         catch (Exception e) when (e is CryptographicException or ArgumentException)
         {
             return null;
+        }
+    }
+
+    /// <summary>True if the first certificate of a chain in PEM is valid for a DNS name or an IP address.</summary>
+    public static bool IsValidFor(string chain, string host)
+    {
+        try
+        {
+            using var certificate = X509Certificate2.CreateFromPem(chain);
+            return certificate.MatchesHostname(host);
+        }
+        catch (CryptographicException)
+        {
+            return false;
         }
     }
 

@@ -24,7 +24,7 @@ internal sealed partial class PoolerTraffic(ClusterConfig config, PoolerConfig p
     private (PoolerSetup Setup, long At)? _settings;
 
     /// <summary>The name for which the probe verifies an external certificate; null if the configuration has none.</summary>
-    private string? ExternalName => config.Certificate.NamesOf(pooler.Node.Length > 0 ? pooler.Node : pooler.Name) is [var name, ..]
+    private string? ExternalName => config.Certificate.NamesOf(pooler.HostName) is [var name, ..]
         ? name
         : null;
 

@@ -179,7 +179,7 @@ internal sealed class NodeServices(
     private Task WatchCertificateAsync(AgentLoop node, CancellationToken cancellationToken)
     {
         var renewal = new CertificateRenewal(
-            config, CertificateExpiry.Postgres, new(self.Host, self.Port), time, logs.CreateLogger<CertificateRenewal>());
+            config, self.Name, CertificateExpiry.Postgres, new(self.Host, self.Port), time, logs.CreateLogger<CertificateRenewal>());
         return renewal.RunAsync(ReloadAsync, cancellationToken);
 
         Task ReloadAsync(CancellationToken token)

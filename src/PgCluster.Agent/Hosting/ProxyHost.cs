@@ -202,7 +202,7 @@ internal static partial class ProxyHost
             new(store, keys, config.Proxy.PollInterval, config.Proxy.GetTimeout, time, logs.CreateLogger<PrimaryKeyStream>());
 
         Task WatchCertificateAsync(CancellationToken token) =>
-            new CertificateRenewal(config, CertificateExpiry.PgBouncer, new(pooler.Host, pooler.Port), time, log)
+            new CertificateRenewal(config, pooler.HostName, CertificateExpiry.PgBouncer, new(pooler.Host, pooler.Port), time, log)
                 .RunAsync(ReloadAsync, token);
 
         // A reload could abort a server login, and with it the clients that wait for that login.

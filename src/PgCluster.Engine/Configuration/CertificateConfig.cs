@@ -21,6 +21,9 @@ internal sealed record CertificateConfig
     /// <summary>The DNS domain in which each host has its name; empty for none.</summary>
     public string Domain { get; init; } = "";
 
+    /// <summary>False if the poolers accept any certificate of the other CA from a server.</summary>
+    public bool VerifyAddress { get; init; } = true;
+
     public bool IsExternal => CertFile.Length > 0;
 
     private static NamesKind DnsNames => new(
@@ -40,7 +43,10 @@ internal sealed record CertificateConfig
         { "key_file", OptionalPath, c => c.KeyFile, (c, v) => c with { KeyFile = v },
             "PEM file with the unencrypted private key of certificate.cert_file." },
         { "ca_file", OptionalPath, c => c.CaFile, (c, v) => c with { CaFile = v },
-            "PEM file with the root CA of certificate.cert_file. It takes the place of postgres.ca_file, with sslmode=verify-ca." },
+            "PEM file with the root CA of certificate.cert_file. It takes the place of postgres.ca_file." },
+        { "verify_address", TrueOrFalse, c => c.VerifyAddress, (c, v) => c with { VerifyAddress = v },
+            "The poolers require that certificate.cert_file names the server's address. With false, they accept every server that has a "
+                + "certificate of that CA." },
         { "names", DnsNames, c => c.Names, (c, v) => c with { Names = v },
             "DNS names of the whole cluster, for which every host's certificate is valid. The first stands for the virtual address." },
         { "domain", OptionalDomain, c => c.Domain, (c, v) => c with { Domain = v },
@@ -83,12 +89,12 @@ internal sealed record CertificateConfig
                 $"certificate.names contains {TomlText.Quote(name)}, which names a host or an operator; list only names of the cluster");
         }
 
-        // Without the host's name, only channel binding tells a server from another holder of that CA's certificates.
+        // The agents and the standbys tell a server from another holder of that CA's certificates by channel binding.
         if (IsExternal && config.Postgres is { CaFile.Length: > 0, Authentication: not ServerAuthentication.Scram })
         {
             yield return new(
                 ["certificate.cert_file", "postgres.authentication"],
-                "with certificate.cert_file, the servers are not verified by name; set postgres.authentication = \"scram\"");
+                "with certificate.cert_file, the agents verify the servers by channel binding; set postgres.authentication = \"scram\"");
         }
 
         if (Domain.Length == 0)

@@ -74,8 +74,11 @@ internal sealed record ClusterConfig
     /// <summary>The CA with which the cluster's own programs verify a server; empty if they do not.</summary>
     internal string ServerCaFile => Postgres.CaFile.Length > 0 && Certificate.IsExternal ? Certificate.CaFile : Postgres.CaFile;
 
-    /// <summary>Those programs connect to addresses, for which other CAs do not issue certificates.</summary>
-    internal string ServerSslMode => Certificate.IsExternal ? "verify-ca" : "verify-full";
+    /// <summary>The poolers' server_tls_sslmode. PgBouncer has no channel binding, so only the address identifies a server.</summary>
+    internal string ServerSslMode => Certificate is { IsExternal: true, VerifyAddress: false } ? "verify-ca" : "verify-full";
+
+    /// <summary>True if the poolers reject an external certificate that does not name the node's address.</summary>
+    internal bool NeedsCertifiedAddress => Certificate is { IsExternal: true, VerifyAddress: true } && ServerCaFile.Length > 0;
 
     /// <summary>The hosts from which the poolers connect. A pooler beside a node may listen on loopback only.</summary>
     internal IEnumerable<string> PoolerHosts =>

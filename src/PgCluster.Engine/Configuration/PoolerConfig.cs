@@ -14,6 +14,9 @@ internal sealed record PoolerConfig
     /// <summary>The node on the same host; empty on an application host.</summary>
     public string Node { get; init; } = "";
 
+    /// <summary>The name of its host: that of its node, or its own on an application host.</summary>
+    public string HostName => Node.Length > 0 ? Node : Name;
+
     /// <summary>The site of a pooler on an application host; empty for none.</summary>
     public string Site { get; init; } = "";
 

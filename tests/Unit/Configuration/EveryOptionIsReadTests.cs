@@ -39,6 +39,7 @@ public sealed class EveryOptionIsReadTests
         ["certificate.ca_file"] = ("\"/ca.pem\"", "cert_file = \"/c\"\nkey_file = \"/k\""),
         ["certificate.names"] = ("[\"db.example.com\"]", ""),
         ["certificate.domain"] = ("\"example.com\"", ""),
+        ["certificate.verify_address"] = ("false", ""),
         ["postgres.bin_directory"] = ("\"/usr/lib/postgresql/15/bin\"", ""),
         ["postgres.user"] = ("\"manager\"", ""),
         ["postgres.database"] = ("\"manager\"", ""),

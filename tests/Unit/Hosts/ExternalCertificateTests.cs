@@ -1,6 +1,9 @@
+using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using PgCluster.Adapters.Certificates;
+using PgCluster.Engine.Configuration;
+using PgCluster.Hosts;
 
 namespace PgCluster.Tests.Unit.Hosts;
 
@@ -60,6 +63,34 @@ public sealed class ExternalCertificateTests
     [InlineData("shop.example.com", 1, "it is not valid for shop.example.com")]
     public void The_dates_and_the_names_must_fit(string name, int day, string fault) =>
         Assert.Contains(fault, new ExternalCertificate(Pem(Leaf, Intermediate), Pem(Root)).FindFault([name], Issued.AddDays(day)));
+
+    [Theory]
+    [InlineData(null, false, true, true, null)]
+    [InlineData(null, false, true, false, "get a certificate that also names")]
+    [InlineData(null, false, false, false, null)]
+    [InlineData(true, true, false, true, null)]
+    [InlineData(true, true, false, false, "first apply certificate.verify_address = false")]
+    [InlineData(false, true, false, false, null)]
+    [InlineData(false, false, true, true, "first apply the new certificate")]
+    [InlineData(false, true, true, true, null)]
+    public void No_pooler_meets_a_certificate_without_the_address_that_it_verifies(
+        bool? verified, bool hadAddress, bool verifies, bool hasAddress, string? remedy)
+    {
+        var own = Documents.Of(3).Config;
+        var node = own.Nodes[0];
+        var address = new SubjectAlternativeNameBuilder();
+        address.AddIpAddress(IPAddress.Parse(node.Host));
+        using var withAddress = Issue("address", Root, address.Build());
+        string Chain(bool isNamed) => Pem(isNamed ? withAddress : Leaf);
+        ClusterConfig Config(bool verifyAddress) =>
+            own with { Certificate = new() { CertFile = "shop.pem", CaFile = "ca.pem", VerifyAddress = verifyAddress } };
+        var before = verified is { } value ? Config(value) : own;
+
+        var check = CertificateChecks.FindMissingAddress(node, (before, Chain(hadAddress)), (Config(verifies), Chain(hasAddress)));
+
+        Assert.Equal(remedy is null, check is null);
+        Assert.StartsWith(remedy ?? "", check?.Remedy ?? "");
+    }
 
     [Fact]
     public void A_certificate_that_may_have_expired_is_still_checked_otherwise()

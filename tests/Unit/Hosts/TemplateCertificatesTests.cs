@@ -24,6 +24,16 @@ public sealed class TemplateCertificatesTests
     }
 
     [Fact]
+    public void The_poolers_verify_the_address_of_a_server_until_an_operator_waives_that()
+    {
+        var waived = External with { Certificate = External.Certificate with { VerifyAddress = false } };
+        var edited = TemplateOf(External) + Edit;
+
+        Assert.Contains("server_tls_sslmode = verify-full", edited);
+        Assert.Contains("server_tls_sslmode = verify-ca", new TemplateCertificates(External, waived).Adapt(edited));
+    }
+
+    [Fact]
     public void A_template_with_its_own_verification_stops_only_a_change_of_the_certificate()
     {
         var template = TemplateOf(Own).Replace("server_tls_ca_file = ", "server_tls_ca_file = /other", StringComparison.Ordinal);

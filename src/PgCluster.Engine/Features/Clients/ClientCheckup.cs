@@ -34,7 +34,7 @@ internal static class ClientCheckup
             checks.Add(new(Probe, CheckStatus.Warning, $"no client probes {Poolers(same)} now: {same.Key.Detail}", "repeat the check"));
         }
 
-        var controllers = config.Poolers.Select(pooler => pooler.Node.Length > 0 ? pooler.Node : pooler.Name).ToList();
+        var controllers = config.Poolers.Select(pooler => pooler.HostName).ToList();
         checks.AddRange(Unanswered(Probe, answers.Where(answer => controllers.Contains(answer.Daemon))));
         checks.AddRange(routes.Where(route => route.Status != CheckStatus.Passed));
         if (checks.Count == 0 && probes.Count > 0)

@@ -23,16 +23,56 @@ internal static class CertificateChecks
         }
 
         // The certificate that a server presents already must not stop a repair or an update, even if it has expired.
-        var isInUse = HostRoles.Parse(survey.ConfigText, host.Name)?.Config.Certificate.CertFile == folder.OnHosts(files.CertFile)
+        var present = HostRoles.Parse(survey.ConfigText, host.Name)?.Config;
+        var isInUse = present?.Certificate.CertFile == folder.OnHosts(files.CertFile)
             && PemText.CertificatesOf(chain).All(one => PemText.Contains(survey.ExternalCertificate, one));
         var certificate = new ExternalCertificate(chain, folder.ContentOf(files.CaFile))
         {
             MayHaveExpired = isInUse,
             Key = folder.ContentOf(files.KeyFile) is { Length: > 0 } key ? key : null,
         };
-        return certificate.FindFault(host.DnsNames, now) is { } fault
-            ? Failed($"applications could not verify {host.Name} with its certificate: {fault}", "correct the files of [certificate]")
-            : null;
+        if (certificate.FindFault(host.DnsNames, now) is { } fault)
+        {
+            return Failed(
+                $"applications could not verify {host.Name} with its certificate: {fault}", "correct the files of [certificate]");
+        }
+
+        return host.Node is { } node ? FindMissingAddress(node, (present, survey.ExternalCertificate), (host.Config, chain)) : null;
+    }
+
+    /// <summary>
+    /// Null unless a pooler would reject the node's server. The hosts change one after another, so for a moment, poolers with either
+    /// configuration meet servers with either certificate.
+    /// </summary>
+    /// <param name="present">What the host has now. A new host has no configuration.</param>
+    public static PreflightCheck? FindMissingAddress(
+        NodeConfig node, (ClusterConfig? Config, string Chain) present, (ClusterConfig Config, string Chain) declared)
+    {
+        var evidence = $"the poolers would reject {node.Name}, because its certificate is not valid for {node.Host}";
+        var isNamed = ExternalCertificate.IsValidFor(declared.Chain, node.Host);
+        if (declared.Config.NeedsCertifiedAddress && !isNamed)
+        {
+            return Failed(evidence,
+                "get a certificate that also names the nodes' addresses; if your CA issues none, set certificate.verify_address = false");
+        }
+
+        if (present.Config is not { Certificate.IsExternal: true } before)
+        {
+            return null;
+        }
+
+        if (before.NeedsCertifiedAddress && !isNamed)
+        {
+            return Failed(evidence, "first apply certificate.verify_address = false with the present certificate, and then replace it");
+        }
+
+        var beginsToVerify = declared.Config.NeedsCertifiedAddress && !before.NeedsCertifiedAddress;
+        if (beginsToVerify && !ExternalCertificate.IsValidFor(present.Chain, node.Host))
+        {
+            return Failed(evidence, "first apply the new certificate with certificate.verify_address = false, and then remove that option");
+        }
+
+        return null;
     }
 
     public static PreflightCheck Failed(string evidence, string remedy) =>

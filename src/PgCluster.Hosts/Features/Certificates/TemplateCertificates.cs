@@ -6,12 +6,16 @@ namespace PgCluster.Hosts;
 /// <summary>Carries a change of [certificate] into a PgBouncer template that an administrator has edited.</summary>
 internal sealed partial class TemplateCertificates(ClusterConfig before, ClusterConfig after)
 {
-    private bool ChangesFiles => before.Presented != after.Presented && (before.Certificate.IsExternal || after.Certificate.IsExternal);
+    private bool ChangesLines =>
+        (before.Certificate.IsExternal || after.Certificate.IsExternal) && !LinesOf(before).SequenceEqual(LinesOf(after));
+
+    private bool ChangesVerification =>
+        ChangesLines && (before.ServerCaFile, before.ServerSslMode) != (after.ServerCaFile, after.ServerSslMode);
 
     /// <summary>Replaces those lines about certificates that are still as PgCluster generated them.</summary>
     public string Adapt(string template)
     {
-        if (!ChangesFiles)
+        if (!ChangesLines)
         {
             return template;
         }
@@ -25,7 +29,7 @@ internal sealed partial class TemplateCertificates(ClusterConfig before, Cluster
     {
         var adapted = Adapt(template);
         var missing = ProductionTemplate.ServerVerification(after).Except(adapted.Split('\n', StringSplitOptions.TrimEntries));
-        if (before.ServerCaFile == after.ServerCaFile || !ChangesFiles || !Verification().IsMatch(adapted) || !missing.Any())
+        if (!ChangesVerification || !Verification().IsMatch(adapted) || !missing.Any())
         {
             return null;
         }

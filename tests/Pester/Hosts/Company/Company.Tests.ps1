@@ -11,9 +11,10 @@ Describe 'A cluster among the services of a company' -Tag Cluster, Soak -Skip:(-
         $logins = 'ldap:cn=ann,dc=example,dc=com|f', 'gss:bob@EXAMPLE.COM|f'
     }
 
-    It 'refuses a certificate without the names, and a prefix that its login to etcd lacks' {
+    It 'refuses a certificate without the names or the addresses, and a prefix that its login to etcd lacks' {
         $seen.Refusals[0] | Should -Match 'not valid for pg01.db.example.com, pool.example.com'
-        $seen.Refusals[1] | Should -Match 'could not use the external etcd'
+        $seen.Refusals[1] | Should -Match 'not valid for 10.0.0.11'
+        $seen.Refusals[2] | Should -Match 'could not use the external etcd'
         $seen.Touched | Should -BeNullOrEmpty
     }
 
@@ -34,17 +35,26 @@ Describe 'A cluster among the services of a company' -Tag Cluster, Soak -Skip:(-
     }
 
     It 'gives the clients of HAProxy no error in the task <_>' -ForEach @(
-        'Renewal', 'Failover', 'Replacement', 'OnNewHost', 'Credentials', 'Upgrade', 'OwnCertificate', 'ExternalAgain'
+        'Renewal', 'Failover', 'Replacement', 'OnNewHost', 'Credentials', 'Upgrade', 'OwnCertificate', 'ExternalAgain', 'WithoutAddresses'
     ) {
         $seen.$_.Clients.Errors | Should -BeNullOrEmpty
         $seen.$_.Clients.Lost | Should -Be 0
         $seen.$_.Logins | Should -Be $logins
     }
 
-    It 'loses no commit in a power cut, and serves the logins afterwards and after a restore' {
+    It 'loses no commit in a power cut, and serves the logins afterwards' {
         $seen.PowerCut.Clients.Lost | Should -Be 0
         $seen.PowerCut.Logins | Should -Be $logins
-        $seen.Restored | Should -Be (@(1) + $logins)
+    }
+
+    It 'restores under a client, which keeps its commits before the target' {
+        $seen.Restored | Should -Be 1
+        $seen.MissingAfterRestore | Should -Be 0
+        $seen.Restore.Logins | Should -Be $logins
+    }
+
+    It 'lets the poolers verify the address of a server, until the operator waives that' {
+        $seen.Verification | Should -Be 'server_tls_sslmode = verify-full', 'server_tls_sslmode = verify-ca'
     }
 
     It 'keeps its layout, trusts only the declared CA, and changes nothing else in etcd' {

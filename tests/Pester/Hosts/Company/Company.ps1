@@ -68,6 +68,8 @@ $hosts | ForEach-Object { Initialize-Host $_ }
 Write-PreparedFile
 New-CompanyCertificate -Days 365 -For DNS:shop.example.com
 $seen.Refusals = @("$(Get-ErrorOf { New-PgCluster -FromFile shop.toml })")
+New-CompanyCertificate -Days 365 -For $CompanyNames
+$seen.Refusals += "$(Get-ErrorOf { New-PgCluster -FromFile shop.toml })"
 New-CompanyCertificate -Days 20
 Write-PreparedFile -Namespace /service/other
 $seen.Refusals += "$(Get-ErrorOf { New-PgCluster -FromFile shop.toml })"
@@ -115,13 +117,18 @@ Measure-Company Replacement { Add-PgClusterNode pg04 -Install -Replace pg02 }
 Write-PreparedFile -Numbers 1, 3, 4
 Measure-Company OnNewHost { Invoke-PgFailover pg04 }
 
-# A restore discards commits on purpose, so no client counts them.
+# A restore discards the commits after its target on purpose. Those before it must stay.
 Invoke-AsPostgres 'CREATE TABLE kept AS SELECT 1'
-$null = Invoke-AsPostgres "SELECT pg_create_restore_point('before_drop')"
-Invoke-AsPostgres 'DROP TABLE kept'
-$null = Restore-PgCluster -RestorePoint before_drop
-Wait-Healthy
-$seen.Restored = @(Invoke-AsPostgres 'TABLE kept') + @(Get-Login)
+Measure-Company Restore {
+    Invoke-AsPostgres 'CREATE TABLE earlier AS TABLE writes'
+    $null = Invoke-AsPostgres "SELECT pg_create_restore_point('before_drop')"
+    Invoke-AsPostgres 'DROP TABLE kept'
+    Restore-PgCluster -RestorePoint before_drop
+    $restoredRows = Invoke-AsPostgres 'SELECT count(*) FROM writes'
+    Wait-Until { (Invoke-AsPostgres 'SELECT count(*) FROM writes') -ne $restoredRows } 'the client to write again'
+}
+$seen.Restored = Invoke-AsPostgres 'TABLE kept'
+$seen.MissingAfterRestore = Invoke-AsPostgres 'SELECT count(*) FROM (TABLE earlier EXCEPT TABLE writes) missing'
 $null = Complete-PgClusterRestore
 
 Measure-Company Credentials { Update-PgCluster -NewCredentials }
@@ -147,4 +154,16 @@ Get-Content shop/tls/ca.pem | Add-Content company-ca.pem
 $null = Invoke-OnHost $hosts "sed -i 's/^default_pool_size.*/default_pool_size = 11/' /etc/pgbouncer/*.template"
 Measure-Company OwnCertificate { Update-PgCluster -FromFile own.toml }
 Measure-Company ExternalAgain { Update-PgCluster -FromFile shop.toml }
+
+# A CA that certifies no addresses needs the operator's word, before the certificate changes.
+function Get-ServerVerification { ssh pg03 'grep ^server_tls_sslmode /etc/pgbouncer/pgbouncer.ini' }
+$seen.Verification = @(Get-ServerVerification)
+(Get-Content shop.toml) -replace '^domain = .*', "`$0`nverify_address = false" | Set-Content waived.toml
+Measure-Company WithoutAddresses {
+    Update-PgCluster -FromFile waived.toml
+    New-CompanyCertificate -Days 365 -For $CompanyNames
+    Update-PgCluster -FromFile waived.toml
+    Invoke-PgFailover
+}
+$seen.Verification += Get-ServerVerification
 $seen.Trusted = @($hosts | ForEach-Object { ssh $_ 'grep -c BEGIN /etc/pgcluster/company/ca.pem' })

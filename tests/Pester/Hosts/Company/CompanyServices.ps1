@@ -3,8 +3,11 @@
 
 . "$PSScriptRoot/../Equipment/Certificates.ps1"
 
-# Issues the cluster's certificate from an intermediate CA. It names no address.
-function New-CompanyCertificate([int] $Days, [string[]] $For = ('DNS:*.db.example.com', 'DNS:shop.example.com', 'DNS:pool.example.com')) {
+$CompanyNames = 'DNS:*.db.example.com', 'DNS:shop.example.com', 'DNS:pool.example.com'
+$CompanyAddresses = 1..4 | ForEach-Object { "IP:10.0.0.1$_" }
+
+# Issues the cluster's certificate from an intermediate CA.
+function New-CompanyCertificate([int] $Days, [string[]] $For = $CompanyNames + $CompanyAddresses) {
     New-Certificate leaf issuing-ca $For -Subject /CN=shop.example.com -Days $Days
     Get-Content leaf.pem, issuing-ca.pem | Set-Content company/shop.pem
     Copy-Item leaf.key company/shop.key
