@@ -22,7 +22,7 @@ internal sealed partial class LoginCheck(
     /// <summary>How long the check waits for the proxy to apply a recent change.</summary>
     public static readonly TimeSpan Patience = 3 * LoginFollower.Interval;
 
-    private const string Follow = "or let the pooler follow the server (Get-Help about_PgGuide_configure)";
+    private const string Follow = "or let the pooler follow the server (Get-Help about_PgGuide_existing)";
 
     /// <param name="showsAccess">False for a reader, who must not learn the primary's rules, or which roles have a password.</param>
     public async Task<PreflightCheck[]> RunAsync(ISettingsAgent primary, bool showsAccess, CancellationToken cancellationToken)

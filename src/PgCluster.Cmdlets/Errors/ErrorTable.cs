@@ -53,7 +53,7 @@ public static class ErrorTable
         Reason.StoreFull => new(
             "StoreFull", ErrorCategory.LimitsExceeded,
             "Free space in etcd: run etcdctl compact, then etcdctl defrag on each member, then etcdctl alarm disarm. "
-            + "See Get-Help about_PgGuide_configure for the full commands."),
+            + "See Get-Help about_PgGuide_troubleshooting for the full commands."),
         Reason.NoQuorum => new(
             "NoQuorum", ErrorCategory.ResourceUnavailable,
             "Start enough etcd members to form a majority. PgCluster changes nothing while etcd has no quorum."),

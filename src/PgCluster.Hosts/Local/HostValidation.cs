@@ -13,7 +13,7 @@ internal static class HostValidation
         if (plan.Host is { Pooler: { } external, OwnPooler: null } && !File.Exists(external.TemplateFile))
         {
             checks.Add(new("Files", CheckStatus.Failed, $"the external pooler {external.Name} has no template {external.TemplateFile}",
-                "create it as in Get-Help about_PgGuide_configure, or remove the pooler from [[poolers]]", Reason.InvalidConfiguration));
+                "create it as in Get-Help about_PgGuide_existing, or remove the pooler from [[poolers]]", Reason.InvalidConfiguration));
         }
 
         if (!plan.Order.IsNewCluster && plan.Before is { } before)

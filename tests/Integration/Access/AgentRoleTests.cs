@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Labs;
 
 namespace PgCluster.Tests.Integration.Access;
 
-/// <summary>Agents that are no superuser at their servers, by the statements in docs/how-to/configure.md.</summary>
+/// <summary>Agents that are no superuser at their servers, by the statements in docs/how-to/existing.md.</summary>
 [Trait("Run", "soak")]
 public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<RepairLab>
 {
@@ -71,7 +71,7 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
     /// <summary>The SQL block of the manual that creates the role and grants its privileges.</summary>
     private static async Task<string> ReadDocumentedSqlAsync()
     {
-        var page = await File.ReadAllTextAsync($"{TestResults.Repository}/docs/how-to/configure.md", Token);
+        var page = await File.ReadAllTextAsync($"{TestResults.Repository}/docs/how-to/existing.md", Token);
         return Statements().Match(page).Groups["sql"].Value;
     }
 

@@ -39,10 +39,9 @@ public sealed partial class DocumentedConfigurationTests
     }
 
     [Fact]
-    public void The_first_block_of_the_configuration_guide_is_a_complete_cluster()
+    public void The_example_of_a_configuration_file_is_a_complete_cluster()
     {
-        var config =
-            ConfigTexts.Load(Block().Match(File.ReadAllText(SourceTree.PathOf("docs/how-to/configure.md"))).Groups["toml"].Value).Config;
+        var config = ConfigTexts.Load(File.ReadAllText(SourceTree.PathOf("examples/cluster.toml"))).Config;
 
         Assert.Equal(["pg01", "pg02", "pg03"], config.Nodes.Select(n => n.Name));
         Assert.All(config.Nodes, n => Assert.NotEmpty(n.DataDirectory));

@@ -25,7 +25,7 @@ public sealed partial class ReferenceTests
 
     [Fact]
     public void Configuration() => Verify("configuration", "Configuration reference", "src/PgCluster.Engine/Configuration", $"""
-        Options are set in a TOML file; [Configure](../how-to/configure.md) has an example. An option outside the `[[…]]` arrays can also be
+        Options are set in a TOML file; [cluster.toml](../../examples/cluster.toml) is an example. An option outside the `[[…]]` arrays can also be
         set with an environment variable or a flag of `pgcluster`. A flag overrides the variable, and the variable overrides the file.
         An empty variable counts as unset. `pgcluster config show` prints the effective values and where each was set.
 

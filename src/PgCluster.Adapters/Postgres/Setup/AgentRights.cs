@@ -1,7 +1,7 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// The privileges that the agents' role needs unless it is a superuser. docs/how-to/configure.md shows how to grant them.
+/// The privileges that the agents' role needs unless it is a superuser. docs/how-to/existing.md shows how to grant them.
 /// </summary>
 internal static class AgentRights
 {

@@ -221,7 +221,7 @@ internal static class AdoptionChecks
             yield return new("AgentRights", CheckStatus.Warning,
                 $"SQL role {facts.Config.Postgres.User} is not a superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
                     + "the first failover, or the rejoin of a node after it, would fail",
-                "grant the privileges on the primary; Get-Help about_PgGuide_configure has the GRANT statements");
+                "grant the privileges on the primary; Get-Help about_PgGuide_existing has the GRANT statements");
         }
 
         var unrewindable = running.Where(n => !n.Survey.CanBeRewound).Select(n => n.Name).ToArray();

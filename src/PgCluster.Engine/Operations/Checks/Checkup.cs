@@ -454,7 +454,7 @@ internal static class Checkup
             yield return new("AgentRights", CheckStatus.Failed,
                 $"SQL role {facts.Config.Postgres.User} is not a superuser on {string.Join(", ", rights)} and lacks {rights.Key}: "
                     + "a failover, or the rejoin of a node after it, would fail",
-                "grant the privileges on the primary; Get-Help about_PgGuide_configure has the GRANT statements", Reason.AccessDenied);
+                "grant the privileges on the primary; Get-Help about_PgGuide_existing has the GRANT statements", Reason.AccessDenied);
         }
 
         foreach (var (name, role, settings) in asked.Where(n => n.Settings.RecoveryTargets.Count > 0))

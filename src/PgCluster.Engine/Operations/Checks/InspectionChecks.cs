@@ -135,7 +135,7 @@ internal static class InspectionChecks
         {
             yield return new(Files, CheckStatus.Warning, $"the configuration files of {node} were not checked completely: {why}",
                 "correct that error; if permission is denied, the agent's role cannot read pg_file_settings or pg_hba_file_rules, and "
-                    + "Get-Help about_PgGuide_configure has the GRANT statements");
+                    + "Get-Help about_PgGuide_existing has the GRANT statements");
         }
     }
 

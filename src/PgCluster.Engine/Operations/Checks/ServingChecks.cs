@@ -117,7 +117,7 @@ internal static class ServingChecks
             .. Checks(Logins, node, LoginFaults(view, server), ServingRule.DescribeLogins, _ => LoginRemedy),
             .. new[] { DoubtOf(server) }.OfType<string>().Select(doubt => new PreflightCheck(
                 Logins, CheckStatus.Warning, $"the logins to {node.Name} were not checked completely: {doubt}",
-                "reload PostgreSQL, or grant the privileges that Get-Help about_PgGuide_configure lists") { Node = node.Name }),
+                "reload PostgreSQL, or grant the privileges that Get-Help about_PgGuide_existing lists") { Node = node.Name }),
         ];
 
         // Faults with the same status and remedy are described together.

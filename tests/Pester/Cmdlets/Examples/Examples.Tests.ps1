@@ -114,6 +114,7 @@ Describe 'The opening example of a page' {
             'first-cluster' = 'Hosts/NewCluster/NewCluster.ps1'
             'backups'       = 'Hosts/NewCluster/NewCluster.ps1'
             'restore'       = 'Hosts/NewCluster/NewCluster.ps1'
+            'prepared-file' = 'Hosts/PreparedFile/PreparedFile.ps1'
             'maintenance'   = 'Hosts/HostEvents/HostEvents.ps1'
             'configure'     = 'Hosts/ManualSetup/ManualSetup.ps1'
             'major-upgrade' = 'MajorUpgrade/MajorUpgrade.Tests.ps1'
@@ -123,7 +124,7 @@ Describe 'The opening example of a page' {
             'second-site'   = 'Hosts/Sites/Sites.Tests.ps1'
         }
         $others = Get-ChildItem "$Repository/docs/tutorial", "$Repository/docs/how-to" |
-            Where-Object { "docs/how-to/$($_.Name)" -notin $here -and (Get-Content $_ -First 1) -like '# *' } |
+            Where-Object { "docs/how-to/$($_.Name)" -notin $here -and (Get-Content $_) -contains '```powershell' } |
             ForEach-Object { @{ Page = $_.BaseName; Runner = $elsewhere[$_.BaseName] } }
     }
 

@@ -15,6 +15,10 @@ Describe 'A cluster from a prepared file' -Tag Cluster, Soak -Skip:(-not (Test-B
         $seen.Touched | Should -BeNullOrEmpty
     }
 
+    It 'accepts the file of the guide' {
+        $seen.Guide | Should -Be ''
+    }
+
     It 'has the declared ports, locale and directories' {
         $seen.Server | Should -Be '5433|de_DE.UTF-8|f'
         $seen.Ports | Should -Be 22, 5433, 6543, 8008, 9432, 9433, 12379, 12380

@@ -78,6 +78,12 @@ $seen.Refusals = @(
     Get-Refusal 'umount /srv/wal' -Undo 'mount --bind /disks/wal /srv/wal'
     Get-Refusal 'systemd-run --quiet --unit=squatter systemd-socket-activate --listen 6543 true' -Undo 'systemctl stop squatter'
 )
+
+# The guide's file passes all checks.
+$page = Get-Content -Raw "$Repository/docs/how-to/prepared-file.md"
+Set-Content shop.toml ([regex]::Match($page, '(?ms)^```toml\n(.*?)^```').Groups[1].Value)
+$firstCommand = [regex]::Match($page, '(?m)^```powershell\n(.*)').Groups[1].Value
+$seen.Guide = "$(Get-ErrorOf ([scriptblock]::Create("$firstCommand -WhatIf")))"
 $seen.Touched = @('pg01', 'pg02', 'pg03' | ForEach-Object { ssh $_ 'ls -d /etc/pgcluster /srv/data/shop 2>/dev/null || true' })
 
 Write-PreparedFile

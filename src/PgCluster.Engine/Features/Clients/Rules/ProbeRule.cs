@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Features.Clients;
 /// <summary>Tells a pooler that fails its clients from a probe that has lost its own login.</summary>
 internal static class ProbeRule
 {
-    private const string RoleRemedy = "run Update-PgCluster; Get-Help about_PgGuide_configure shows how to create the role manually";
+    private const string RoleRemedy = "run Update-PgCluster; Get-Help about_PgGuide_existing shows how to create the role manually";
     private const string InsufficientPrivilege = "42501";
 
     public static ProbeResult WithoutPassword { get; } =

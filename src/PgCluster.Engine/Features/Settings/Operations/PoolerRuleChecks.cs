@@ -26,7 +26,7 @@ internal static class PoolerRuleChecks
             yield return new(Name, CheckStatus.Warning,
                 "rules for client addresses will not apply on these poolers, which have their own rules or are down: "
                     + string.Join(", ", others),
-                "change their auth_hba_file too, or let them follow the server (Get-Help about_PgGuide_configure)");
+                "change their auth_hba_file too, or let them follow the server (Get-Help about_PgGuide_existing)");
         }
 
         foreach (var rule in followers.Length > 0 ? next.Except(before).Select(HbaRule.Parse) : [])
