@@ -156,6 +156,9 @@ public sealed class OwnerTrapTests
 
         // The agents' pooled sessions would keep the earlier defaults.
         await lab.WriteAsync("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE application_name = 'pgcluster-agent'");
+
+        // A probe that was running has failed, and the cluster reports no primary until the next one.
+        await lab.WaitUntilSoundAsync();
     }
 
     private static async Task CheckAsync(MajorLab lab)
