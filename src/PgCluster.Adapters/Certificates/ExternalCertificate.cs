@@ -10,6 +10,19 @@ internal sealed class ExternalCertificate(string chain, string authorities)
 {
     private const string ForServers = "1.3.6.1.5.5.7.3.1";
 
+    // OpenSSL's security level 2, which is Debian's default, rejects a shorter key.
+    private const int ShortestRsaKey = 2048;
+
+    // RSA (PKCS #1 v1.5) and ECDSA, each with SHA-256, SHA-384 and SHA-512. Npgsql can bind a SCRAM login to no other strong signature.
+    private static readonly string[] BindableSignatures =
+    [
+        "1.2.840.113549.1.1.11", "1.2.840.113549.1.1.12", "1.2.840.113549.1.1.13",
+        "1.2.840.10045.4.3.2", "1.2.840.10045.4.3.3", "1.2.840.10045.4.3.4",
+    ];
+
+    // RSA with MD5, RSA with SHA-1, and ECDSA with SHA-1.
+    private static readonly string[] WeakSignatures = ["1.2.840.113549.1.1.4", "1.2.840.113549.1.1.5", "1.2.840.10045.4.1"];
+
     /// <summary>The private key in PEM; null to leave it unchecked.</summary>
     public string? Key { get; init; }
 
@@ -34,6 +47,8 @@ internal sealed class ExternalCertificate(string chain, string authorities)
             return FindWrongFormat(certificates, roots)
                 ?? FindWrongKey()
                 ?? FindWrongDate(certificates, now)
+                ?? certificates.Select(FindWeakness).FirstOrDefault(fault => fault is not null)
+                ?? FindUnbindableSignature(certificates[0])
                 ?? FindBrokenChain(certificates, roots, now)
                 ?? FindMissingName(certificates[0], names);
         }
@@ -113,6 +128,31 @@ internal sealed class ExternalCertificate(string chain, string authorities)
         }
 
         return null;
+    }
+
+    private static string? FindWeakness(X509Certificate2 certificate)
+    {
+        using var key = certificate.GetRSAPublicKey();
+        if (key is { KeySize: < ShortestRsaKey })
+        {
+            return $"the key of {certificate.Subject} has {key.KeySize} bits, and OpenSSL requires {ShortestRsaKey}";
+        }
+
+        // A root's own signature is never verified.
+        var isWeak = certificate.Subject != certificate.Issuer && WeakSignatures.Contains(certificate.SignatureAlgorithm.Value);
+        return isWeak ? $"the certificate {certificate.Subject} is signed with SHA-1 or MD5, which OpenSSL rejects" : null;
+    }
+
+    private static string? FindUnbindableSignature(X509Certificate2 certificate)
+    {
+        var algorithm = certificate.SignatureAlgorithm;
+        if (BindableSignatures.Contains(algorithm.Value))
+        {
+            return null;
+        }
+
+        return $"the agents cannot bind a login to its signature {algorithm.FriendlyName ?? algorithm.Value} "
+            + "(have it signed with ECDSA, or with RSA without PSS, and with SHA-256 or longer)";
     }
 
     private static string? FindBrokenChain(X509Certificate2Collection certificates, X509Certificate2Collection roots, DateTimeOffset now)

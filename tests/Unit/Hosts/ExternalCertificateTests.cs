@@ -92,6 +92,34 @@ public sealed class ExternalCertificateTests
         Assert.StartsWith(remedy ?? "", check?.Remedy ?? "");
     }
 
+    [Theory]
+    [InlineData(2048, false, null)]
+    [InlineData(1024, false, "has 1024 bits")]
+    [InlineData(2048, true, "cannot bind a login")]
+    public void A_key_or_signature_that_the_programs_cannot_use_is_refused(int bits, bool hasPss, string? fault)
+    {
+        using var key = RSA.Create(bits);
+        var padding = hasPss ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1;
+        using var certificate = new CertificateRequest("CN=rsa", key, HashAlgorithmName.SHA256, padding)
+            .CreateSelfSigned(Issued, Issued.AddDays(90));
+
+        var found = new ExternalCertificate(Pem(certificate), Pem(certificate)).FindFault([], Issued.AddDays(1));
+
+        Assert.Equal(fault is null, found is null);
+        Assert.Contains(fault ?? "", found ?? "");
+    }
+
+    [Fact]
+    public void A_virtual_address_needs_a_DNS_name_or_its_own_entry_in_the_certificate()
+    {
+        var own = Documents.Of(3).Config;
+        var config = own with { VirtualAddress = own.VirtualAddress with { Ip = "10.0.0.10" } };
+        var named = config with { Certificate = new() { Names = ["shop.db.example.com"] } };
+
+        Assert.Equal(CheckStatus.Failed, CertificateChecks.FindUnnamedVirtualAddress(config, Pem(Leaf))?.Status);
+        Assert.Null(CertificateChecks.FindUnnamedVirtualAddress(named, Pem(Leaf)));
+    }
+
     [Fact]
     public void A_certificate_that_may_have_expired_is_still_checked_otherwise()
     {

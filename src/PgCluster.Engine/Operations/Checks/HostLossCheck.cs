@@ -43,9 +43,9 @@ internal static class HostLossCheck
 
         if (critical.Length > 0)
         {
-            const string Remedy =
-                "run three or five members of etcd, each on its own host; Repair-PgCluster adds them if the cluster has the hosts";
-            return [new(Name, CheckStatus.Warning, evidence, Remedy)];
+            var remedy = "run three or five members of etcd, each on its own host"
+                + (config.Ownership.OwnsEtcd ? "; Repair-PgCluster adds them if the cluster has the hosts" : "");
+            return [new(Name, CheckStatus.Warning, evidence, remedy)];
         }
 
         return [new(Name, CheckStatus.Passed, evidence)];

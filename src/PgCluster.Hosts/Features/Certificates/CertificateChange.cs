@@ -27,6 +27,10 @@ internal sealed class CertificateChange(ClusterFolder folder, HostFleet fleet)
     /// <summary>True if a host has an external certificate, and does not trust every CA of the declared one yet.</summary>
     public bool ReplacesExternal => Config.Certificate.IsExternal && fleet.Hosts.Exists(HasOtherExternal);
 
+    /// <summary>True if applications need another CA afterwards. A mere change of the files' paths keeps the CA.</summary>
+    public bool ChangesAuthority =>
+        EndsExternal || (BeginsExternal && (ReplacesExternal || Servers.Any(host => PresentOn(host) is not { IsExternal: true })));
+
     /// <summary>The settings of PostgreSQL. Null returns an adopted server to the certificate in its own files.</summary>
     public Dictionary<string, string?> Settings
     {

@@ -37,7 +37,28 @@ internal static class CertificateChecks
                 $"applications could not verify {host.Name} with its certificate: {fault}", "correct the files of [certificate]");
         }
 
-        return host.Node is { } node ? FindMissingAddress(node, (present, survey.ExternalCertificate), (host.Config, chain)) : null;
+        if (host.Node is not { } node)
+        {
+            return null;
+        }
+
+        return FindUnnamedVirtualAddress(host.Config.AtSite(node.Site), chain)
+            ?? FindMissingAddress(node, (present, survey.ExternalCertificate), (host.Config, chain));
+    }
+
+    /// <summary>The first of certificate.names stands for the virtual address. Without one, applications verify the address.</summary>
+    /// <param name="config">The configuration at the site of the node that presents the certificate.</param>
+    public static PreflightCheck? FindUnnamedVirtualAddress(ClusterConfig config, string chain)
+    {
+        var address = config.VirtualAddress.Ip;
+        if (address.Length == 0 || config.Certificate.Names.Count > 0 || ExternalCertificate.IsValidFor(chain, address))
+        {
+            return null;
+        }
+
+        return Failed(
+            $"applications could not verify the virtual address {address}, because the certificate does not name it",
+            "add the address's DNS name to certificate.names, or get a certificate that is valid for the address");
     }
 
     /// <summary>

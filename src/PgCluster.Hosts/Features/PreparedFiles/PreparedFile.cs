@@ -14,6 +14,7 @@ internal sealed class PreparedFile
     private static readonly string[] MaintainedEtcdOptions = ["endpoints", "epoch"];
 
     private readonly ConfigTables _tables;
+    private readonly List<PreflightCheck> _outdatedFiles = [];
 
     internal PreparedFile(string path, ConfigValue.Table content)
     {
@@ -87,6 +88,9 @@ internal sealed class PreparedFile
         var document = ToDocument(wanted.Over(new([.. kept])).Over(new([.. newBackups, .. newNodes])), folder);
         return document.Config == folder.Config ? folder.Document : document;
     }
+
+    /// <summary>A warning for each file with which <see cref="DraftFiles"/> replaces a newer one, such as a renewed certificate.</summary>
+    public IEnumerable<PreflightCheck> OutdatedFiles => _outdatedFiles;
 
     /// <summary>Drafts the record of this file, and copies of the files that it names by a relative path.</summary>
     /// <exception cref="PgClusterException">Such a file exists neither beside this one nor in the cluster directory.</exception>
@@ -178,7 +182,14 @@ internal sealed class PreparedFile
 
         if (PrivateFiles.Read(source) is { Length: > 0 } content)
         {
-            folder.Draft(folder.In(name), content);
+            var copy = folder.In(name);
+            if (folder.Read(copy) != content && File.GetLastWriteTimeUtc(copy) > File.GetLastWriteTimeUtc(source))
+            {
+                _outdatedFiles.Add(new("PreparedFile", CheckStatus.Warning, $"{source} replaces {copy}, which was changed later",
+                    $"to keep that change, copy it to {source} first"));
+            }
+
+            folder.Draft(copy, content);
         }
         else if (folder.Read(folder.In(name)).Length == 0 && name != BackupDraft.PassphraseFile)
         {

@@ -164,7 +164,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
             Fleet.TransitionalAuthorities = Certificates.TransitionalAuthorities();
         }
 
-        if (Certificates.BeginsExternal || Certificates.EndsExternal)
+        if (Certificates.ChangesAuthority)
         {
             Pass(new PreflightCheck("OtherCredentials", CheckStatus.Warning,
                 "applications and exported credentials that trust only the present certificate's CA cannot open new connections",
@@ -226,7 +226,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
 
         Folder.Document = document;
         Prepared.DraftFiles(Folder, document.Config);
-        return true;
+        return Pass(Prepared.OutdatedFiles);
     }
 
     private void AddCertificateSteps()
