@@ -4,9 +4,9 @@ using PgCluster.Tests.Integration.Labs;
 
 namespace PgCluster.Tests.Integration.Settings.Logins;
 
-[Collection<LoginCluster>]
+/// <summary>It edits pg_hba.conf itself, so it cannot share a cluster with tests that hand that file over to the agents.</summary>
 [Trait("Run", "all")]
-public sealed class AccessPropertyTests(LoginLab lab)
+public sealed class AccessPropertyTests(LoginLab lab) : IClassFixture<LoginLab>
 {
     private static readonly string[] Types = ["host", "host", "hostssl", "hostnossl", "hostnogssenc"];
     private static readonly string[] Databases =
