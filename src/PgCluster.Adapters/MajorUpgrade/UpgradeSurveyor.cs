@@ -42,6 +42,15 @@ internal sealed class UpgradeSurveyor(ServerInstance server, ServerSql db)
             'converted_names', (
                 SELECT json_agg(d.datname) FROM pg_database d JOIN pg_database t ON t.datname = 'template1' AND t.encoding <> d.encoding
                 WHERE d.datname ~ '[^[:ascii:]]' AND pg_char_to_encoding('SQL_ASCII') NOT IN (d.encoding, t.encoding)),
+            'configured_settings', (
+                SELECT json_object_agg(name, setting) FROM (
+                    SELECT DISTINCT ON (name) name, setting FROM pg_file_settings
+                    WHERE name IN ('max_locks_per_transaction', 'jit') ORDER BY name, seqno DESC) AS files),
+            'nonstandard_strings', (
+                SELECT json_agg(coalesce('role ' || nullif(setrole, 0)::regrole, 'all roles') || coalesce(' in database ' || datname, ''))
+                FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) AS item
+                WHERE CASE WHEN split_part(item, '=', 1) = 'standard_conforming_strings' THEN NOT split_part(item, '=', 2)::boolean END),
+            'authentication_methods', (SELECT json_agg(DISTINCT auth_method) FROM pg_hba_file_rules WHERE auth_method IS NOT NULL),
             'lock_slots', current_setting('max_locks_per_transaction')::bigint * current_setting('max_connections')::int,
             'archives', current_setting('archive_mode') <> 'off' AND archiver <> '',
             'has_unversioned_archive', current_setting('archive_mode') <> 'off' AND archiver !~ '^$|PG_VERSION|{PgBackRest.OwnCommandMark}',

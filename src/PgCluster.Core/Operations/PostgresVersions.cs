@@ -7,7 +7,7 @@ internal static class PostgresVersions
 {
     public const int OldestTested = 14;
 
-    public const int NewestTested = 18;
+    public const int NewestTested = 19;
 
     /// <summary>What to do about a <see cref="Warning"/>.</summary>
     public const string Remedy = "upgrade PgCluster to a release that supports this version, or test it outside production first";

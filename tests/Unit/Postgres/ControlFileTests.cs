@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Numerics;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Cluster;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Postgres;
@@ -60,6 +61,16 @@ public sealed class ControlFileTests : ParserProperties
         Assert.NotNull(ControlFile.TryParse(Make(1800, 6, 296)));
     }
 
+    [Theory]
+    [InlineData(1800, 136)]
+    [InlineData(1905, 144)]
+    public void The_minimum_recovery_point_is_read_where_the_version_has_it(uint version, int offset)
+    {
+        var positions = ControlFile.ParsePositions(Make(version, 5, 304, recoveryAt: offset));
+
+        Assert.Equal(new WalPosition(8, new Lsn(0x1_0300_0000)), positions[^1]);
+    }
+
     protected override Task TryAsync(Random random)
     {
         var bytes = Make(1300, random.Next(7), 288)[..600];
@@ -72,10 +83,11 @@ public sealed class ControlFileTests : ParserProperties
     }
 
     /// <summary>A pg_control file with the system identifier 42, its checkpoint at 1/2000028, and timeline 7.</summary>
-    /// <param name="version">pg_control_version: 1300 for PostgreSQL 13 to 16, 1700 for 17, and 1800 for 18.</param>
+    /// <param name="version">pg_control_version: 1300 for PostgreSQL 13 to 16, 1700 for 17, 1800 for 18, and 1905 for 19.</param>
     /// <param name="state">The number of a <see cref="ControlState"/>.</param>
     /// <param name="checksumAt">The offset of the CRC, which covers all bytes before it.</param>
-    private static byte[] Make(uint version, int state, int checksumAt)
+    /// <param name="recoveryAt">The offset of the minimum recovery point 1/3000000 on timeline 8; null for none.</param>
+    private static byte[] Make(uint version, int state, int checksumAt, int? recoveryAt = null)
     {
         var bytes = new byte[8192];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, 42);
@@ -83,6 +95,12 @@ public sealed class ControlFileTests : ParserProperties
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(16), state);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(32), 0x1_0200_0028);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(48), 7);
+        if (recoveryAt is { } at)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(at), 0x1_0300_0000);
+            BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(at + 8), 8);
+        }
+
         var crc = uint.MaxValue;
         foreach (var b in bytes.AsSpan(0, checksumAt))
         {

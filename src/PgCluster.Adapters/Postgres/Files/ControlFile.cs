@@ -9,8 +9,8 @@ namespace PgCluster.Adapters.Postgres;
 /// <param name="Timeline">Timeline of that checkpoint.</param>
 internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, Lsn CheckpointLsn, int Timeline)
 {
-    // PG_CONTROL_VERSION of PostgreSQL 13-16, 17 and 18. The fields read here have the same offsets in all of them.
-    private static readonly uint[] KnownLayouts = [1300, 1700, 1800];
+    // The offset of minRecoveryPoint by PG_CONTROL_VERSION, for PostgreSQL 13-16, 17, 18 and 19. No other field that is read here moves.
+    private static readonly Dictionary<uint, int> KnownLayouts = new() { [1300] = 136, [1700] = 136, [1800] = 136, [1905] = 144 };
     private static readonly TimeSpan ProgramTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>True after a clean shutdown, as a primary or as a standby.</summary>
@@ -73,7 +73,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
 
     /// <summary>True for the file of a version that only its own pg_controldata can read.</summary>
     internal static bool HasUnknownLayout(ReadOnlySpan<byte> bytes) =>
-        bytes.Length >= 512 && !KnownLayouts.Contains(MemoryMarshal.Read<uint>(bytes[8..]));
+        bytes.Length >= 512 && !KnownLayouts.ContainsKey(MemoryMarshal.Read<uint>(bytes[8..]));
 
     /// <summary>Null for an unknown layout or a wrong checksum, as in a truncated file or a torn read.</summary>
     internal static ControlFile? TryParse(ReadOnlySpan<byte> bytes)
@@ -102,8 +102,9 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
 
         var checkpoint = new WalPosition(control.Timeline, control.CheckpointLsn);
 
-        // minRecoveryPoint is at offset 136, and its timeline at 144. Both are zero on a primary.
-        var recovered = new WalPosition(MemoryMarshal.Read<int>(bytes[144..]), new Lsn(MemoryMarshal.Read<ulong>(bytes[136..])));
+        // The timeline follows minRecoveryPoint. Both are zero on a primary.
+        var minimum = bytes[KnownLayouts[MemoryMarshal.Read<uint>(bytes[8..])]..];
+        var recovered = new WalPosition(MemoryMarshal.Read<int>(minimum[8..]), new Lsn(MemoryMarshal.Read<ulong>(minimum)));
         return recovered.Timeline > 0 ? [checkpoint, recovered] : [checkpoint];
     }
 

@@ -16,6 +16,14 @@ function Invoke-VersionScenario([string] $Script) {
     }
 }
 
+# See package-source.sh.
+function Initialize-PackageSource([string] $Name, [string] $Suites, [string[]] $Packages) {
+    $output = bash "$PSScriptRoot/package-source.sh" $Name $Suites @Packages 2>&1
+    if ($LASTEXITCODE) {
+        throw ($output | Select-Object -Last 30 | Out-String)
+    }
+}
+
 function Assert-Aftermath($Seen) {
     Assert-Task $Seen.Purge
     Assert-Task $Seen.Reboot

@@ -55,6 +55,7 @@ internal sealed class UpgradePlanner(ClusterScope cluster)
             CommonChecks.LockFree(view), .. UpgradeChecks.OfCluster(view, state, layout, cluster.Config), .. serving,
             .. (await Schedule.ReadAsync(cluster.Store, cancellationToken)).Select(one => UpgradeChecks.OfSchedule(one.Operation)),
             .. survey is null ? [] : UpgradeDataChecks.Run(survey, from, primary.Postgres!.Timeline, cluster.Config.Backup)
+                .Concat(VersionChanges.Check(survey, from, request.To))
                 .Append(assessment.Forecast.Check(details.ExpectedPauseSeconds, request.SkipRehearsal)),
         ];
 

@@ -14,6 +14,15 @@ internal sealed record UpgradeSurvey(
     /// <summary>The roles and databases that have each setting, except for the settings of extensions.</summary>
     public IReadOnlyDictionary<string, string>? StoredSettings { get; init; }
 
+    /// <summary>The values in the configuration files, for the settings whose default or meaning changes in some version.</summary>
+    public IReadOnlyDictionary<string, string>? ConfiguredSettings { get; init; }
+
+    /// <summary>The roles and databases that turn standard_conforming_strings off.</summary>
+    public IReadOnlyList<string>? NonstandardStrings { get; init; }
+
+    /// <summary>The methods in pg_hba.conf; null from an agent of version 0.4.0, which also lacks the two properties above.</summary>
+    public IReadOnlyList<string>? AuthenticationMethods { get; init; }
+
     /// <summary>The databases whose names pg_restore would convert to the encoding of template1.</summary>
     public IReadOnlyList<string>? ConvertedNames { get; init; }
 
