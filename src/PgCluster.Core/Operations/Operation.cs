@@ -61,7 +61,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoTimeout, strin
     protected void Step(
         string name, string text, IReadOnlyCollection<string>? nodes, TimeSpan timeout, StepAction run,
         (string Text, StepAction? Run) undo = default, StepAction? atEnd = null, bool pointOfNoReturn = false, bool isRetried = false,
-        bool lasting = false)
+        bool lasting = false, bool ignoresCancellation = false)
     {
         if (nodes is not { Count: 0 })
         {
@@ -73,7 +73,8 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoTimeout, strin
                     UndoAsync = undo.Run,
                     FinallyAsync = atEnd,
                     IsRetried = isRetried,
-                    IsIrreversible = lasting
+                    IsIrreversible = lasting,
+                    IgnoresCancellation = ignoresCancellation,
                 });
         }
     }

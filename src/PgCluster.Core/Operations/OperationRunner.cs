@@ -41,7 +41,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoTimeout, I
             var failure = await run.TryAsync(
                 step.Plan, StepPhase.Run, committed && step.IsRetried ? WithRetries(step.RunAsync) : step.RunAsync,
                 TimeSpan.FromSeconds(step.Plan.BudgetSeconds),
-                committed ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
+                committed || step.IgnoresCancellation ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
 
             // Rule 4: the point of no return has failed in a way that still allows the undo.
             if (step.Plan.PointOfNoReturn && failure is { IsUndoSafe: true })
@@ -178,6 +178,9 @@ internal sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
 
     /// <summary>True if the step has effects that cannot be undone. A run that fails after it has begun needs an operator.</summary>
     public bool IsIrreversible { get; init; }
+
+    /// <summary>True for a short step that only completes an irreversible one, so that a cancellation would gain nothing.</summary>
+    public bool IgnoresCancellation { get; init; }
 
     /// <summary>Undoes the step if it or a later step fails before the point of no return; null if there is nothing to undo.</summary>
     public StepAction? UndoAsync { get; init; }

@@ -148,6 +148,18 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
+    public async Task A_cancellation_does_not_fail_the_steps_that_only_complete_an_irreversible_one()
+    {
+        using var cancel = new CancellationTokenSource();
+        OperationStep[] steps =
+            [Step("restart", then: cancel.Cancel) with { IsIrreversible = true }, Step("resume") with { IgnoresCancellation = true }];
+
+        var result = await new OperationRunner(TimeProvider.System, TimeSpan.FromSeconds(5)).RunAsync(steps, cancel.Token);
+
+        Assert.Equal(OperationOutcome.Succeeded, result.Outcome);
+    }
+
+    [Fact]
     public async Task Cancellation_before_the_point_of_no_return_rolls_back()
     {
         using var cancel = new CancellationTokenSource();

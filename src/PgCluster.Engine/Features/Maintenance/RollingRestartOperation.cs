@@ -64,16 +64,20 @@ internal abstract class RollingRestartOperation(ClusterScope cluster, string why
 
             Step(StepNames.Restart, $"restart {node}: {reason}", [node], RestartStepTimeout, _ => RestartAsync(node),
                 lasting: isIrreversible);
+
+            // After the last restart, nothing is left that a cancellation could prevent.
+            var isLast = isIrreversible && node == sequence.Nodes[^1].Node;
             if (node == Primary)
             {
-                Step(StepNames.Resume, "resume the poolers", poolers, Options.ResumeTimeout, ct => ResumeAsync(poolers, ct));
+                Step(StepNames.Resume, "resume the poolers", poolers, Options.ResumeTimeout, ct => ResumeAsync(poolers, ct),
+                    ignoresCancellation: isLast);
                 Step("stream", $"wait until the standbys stream from {node} again and synchronous replication is restored", standbys,
-                    Options.FollowTimeout, Guarded(ct => StreamAsync(standbys, ct)));
+                    Options.FollowTimeout, Guarded(ct => StreamAsync(standbys, ct)), ignoresCancellation: isLast);
             }
             else
             {
                 Step("stream", $"wait until {node} streams again and synchronous replication is restored", [node],
-                    Options.FollowTimeout, Guarded(ct => StreamAsync([node], ct)));
+                    Options.FollowTimeout, Guarded(ct => StreamAsync([node], ct)), ignoresCancellation: isLast);
             }
         }
     }
