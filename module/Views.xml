@@ -14,6 +14,31 @@
         <CustomEntries>
           <CustomEntry>
             <CustomItem>
+              <!-- A success shows one of: what has changed, the timeline of a pause, the steps. A failure shows the steps and their timeline. -->
+              <ExpressionBinding>
+                <ScriptBlock>
+                  $width = [Math]::Max(80, $Host.UI.RawUI.BufferSize.Width)
+                  $hasFailed = "$($_.Outcome)" -ne 'Succeeded'
+                  $hasPaused = $null -ne $_.PausedSeconds
+                  $bars = if (($hasFailed -or $hasPaused) -and $_ -is [PgCluster.OperationReport]) { [PgCluster.OperationTimeline]::new($_).ToBars($width) }
+                  $parts = @(
+                    if ($hasFailed -or -not ($_.Change -or $bars)) { ($_.Steps | Format-Table -AutoSize | Out-String -Width ($width - 1)).Trim() }
+                    $bars
+                  )
+                  $lines = @(
+                    $parts -match '.' | ForEach-Object { $_; '' }
+                    if ($_.Change) {
+                      $_.Change -split '; '
+                      $_.Steps.Detail -match '^a restart is pending'
+                    }
+                  )
+                  -join ($lines | Where-Object { $_ -is [string] } | ForEach-Object { "$_`n" })
+                </ScriptBlock>
+              </ExpressionBinding>
+              <ExpressionBinding>
+                <ScriptBlock>[PgCluster.VisibleText]::Of($("$(([DateTimeOffset]"$($_.StartedAt)").ToString('u', [cultureinfo]::InvariantCulture)) by $($_.Actor)$(if ($_.Certificate) { " as $($_.Certificate)" })$(if ($_.Why) { ": $($_.Why)" }), id $($_.Id)"))</ScriptBlock>
+              </ExpressionBinding>
+              <NewLine />
               <ExpressionBinding>
                 <ScriptBlock>
                   $inv = [cultureinfo]::InvariantCulture
@@ -33,16 +58,6 @@
                   <ScriptBlock>$null -ne $_.Error</ScriptBlock>
                 </ItemSelectionCondition>
                 <ScriptBlock>[PgCluster.VisibleText]::Of($("$($_.ErrorReason): $($_.Error)`n"))</ScriptBlock>
-              </ExpressionBinding>
-              <ExpressionBinding>
-                <ScriptBlock>[PgCluster.VisibleText]::Of($("$(([DateTimeOffset]"$($_.StartedAt)").ToString('u', [cultureinfo]::InvariantCulture)) by $($_.Actor)$(if ($_.Certificate) { " as $($_.Certificate)" })$(if ($_.Why) { ": $($_.Why)" }), id $($_.Id)"))</ScriptBlock>
-              </ExpressionBinding>
-              <NewLine />
-              <ExpressionBinding>
-                <ScriptBlock>($_.Steps | Format-Table -AutoSize | Out-String -Width ([Math]::Max(79, $Host.UI.RawUI.BufferSize.Width - 1))).TrimEnd() + "`n"</ScriptBlock>
-              </ExpressionBinding>
-              <ExpressionBinding>
-                <ScriptBlock>if ($_ -is [PgCluster.OperationReport] -and ($bars = [PgCluster.OperationTimeline]::new($_).ToBars([Math]::Max(80, $Host.UI.RawUI.BufferSize.Width)))) { "`n$bars`n" }</ScriptBlock>
               </ExpressionBinding>
             </CustomItem>
           </CustomEntry>

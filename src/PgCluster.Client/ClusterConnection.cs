@@ -65,6 +65,9 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>How long a pause of a pooler lasts at most, unless its holder says otherwise.</summary>
     public TimeSpan PauseExpiry => _file.Failover.PauseExpiry;
 
+    /// <summary>True if the configuration gives the servers a certificate.</summary>
+    public bool ServersHaveTls => Engine.Access.NewServerAccess.HasTls(_file);
+
     /// <summary>The last known node names, for completion. Sends no request.</summary>
     public IReadOnlyList<string> NodeNames => _snapshots.Last.Config.Nodes.Select(n => n.Name).ToArray();
 

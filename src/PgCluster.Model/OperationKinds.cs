@@ -56,8 +56,10 @@ internal static class OperationKinds
 /// <summary>The step names that other code looks up in a plan or report.</summary>
 internal static class StepNames
 {
+    public const string Apply = "apply";
     public const string Back = "back";
     public const string Cascade = "cascade";
+    public const string Degrade = "degrade";
     public const string Failover = "failover";
     public const string Fence = "fence";
     public const string Flip = "flip";

@@ -26,6 +26,14 @@ public sealed class PgClusterException : Exception
         init;
     }
 
+    /// <summary>PostgreSQL's error code, such as 23505, if a statement has failed; otherwise null.</summary>
+    public string? SqlState => InnerException switch
+    {
+        System.Data.Common.DbException database => database.SqlState,
+        PgClusterException cause => cause.SqlState,
+        _ => null,
+    };
+
     /// <summary>The report of the operation that failed; null when none had started.</summary>
     public OperationReport? Report { get; init; }
 

@@ -44,7 +44,8 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
     {
         var outcome = Of($"<td class='{Words.ToneOf(r.Outcome)}'>{r.Outcome}");
         var subject = Of($"<td class='names'>{Words.Subject(r)}");
-        var why = Of($"{r.Why} <span class='Faint'>by {r.Actor}</span> <span class='Bad' title='{r.Error}'>{r.ErrorReason}</span>");
+        var text = string.Join(": ", new[] { r.Why, OperationSummary.ChangeOf(r) }.Where(part => part.Length > 0));
+        var why = Of($"{text} <span class='Faint'>by {r.Actor}</span> <span class='Bad' title='{r.Error}'>{r.ErrorReason}</span>");
         return Of($"<tr><td>{Day(r.StartedAt)}<th>{r.Kind}{outcome}{subject}<td>{Time(r.DurationSeconds)}<td class='text'>{why}");
     }
 
@@ -52,10 +53,20 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
         Tone.Warn, "Incomplete",
         Invariant($"The history keeps only the latest {history.Count} entries. The oldest is from {history.Min(r => r.StartedAt):u}."));
 
+    private static Html Table(IEnumerable<OperationReport> reports)
+    {
+        var head = Of($"<thead><tr><th>Started<th>Kind<th>Outcome<th>Subject<th>Duration<th>Details");
+        return Of($"<div class='wide'><table>{head}<tbody>{reports.Select(Row)}</table></div>");
+    }
+
     private Html OperationTable()
     {
-        var head = Of($"<thead><tr><th>Started<th>Kind<th>Outcome<th>Subject<th>Duration<th>Reason");
-        return If(_within.Count > 0, $"<h2>Operations</h2><div class='wide'><table>{head}<tbody>{_within.Select(Row)}</table></div>");
+        var routine = _within.FindAll(OperationSummary.IsRoutine);
+        var others = _within.FindAll(report => !OperationSummary.IsRoutine(report));
+        return Of($"""
+            {If(others.Count > 0, $"<h2>Operations</h2>{Table(others)}")}
+            {If(routine.Count > 0, $"<details><summary>Routine entries of the agents: {routine.Count}</summary>{Table(routine)}</details>")}
+            """);
     }
 
     private Html Primaries()

@@ -33,6 +33,11 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
     /// <inheritdoc/>
     private protected override bool ContinuesAfterError => true;
 
+    // EndAsync has its own parallel loop, because it sorts the clusters.
+    private protected override bool ReadsInParallel => false;
+
+    private bool HasPipelineVariable => MyInvocation.BoundParameters.ContainsKey("PipelineVariable");
+
     /// <inheritdoc/>
     protected override void PrepareBegin()
     {
@@ -105,11 +110,25 @@ public sealed class GetPgClusterCommand : ClusterCmdlet
             [var same] => same.Key,
             var bounds => string.Concat(bounds.Select(same => $"\n{string.Join(", ", same)}: {same.Key}")),
         });
-        foreach (var cluster in Name is null
-            ? found
-            : found.OrderByDescending(Trouble).ThenBy(c => c.Name, StringComparer.OrdinalIgnoreCase))
+        if (Name is not null)
         {
-            await pipeline.WriteAsync(cluster);
+            found = found.OrderByDescending(Trouble).ThenBy(c => c.Name, StringComparer.OrdinalIgnoreCase);
+        }
+
+        // The next cmdlet may read these clusters in parallel, unless a later command expects a pipeline variable to keep step with it.
+        await pipeline.AskAsync(_ => Sessions.ListingPosition = HasPipelineVariable ? null : MyInvocation.PipelinePosition);
+        try
+        {
+            foreach (var cluster in found)
+            {
+                await pipeline.WriteAsync(cluster);
+            }
+
+            await pipeline.WaitForTurnAsync();
+        }
+        finally
+        {
+            Sessions.ListingPosition = null;
         }
     }
 

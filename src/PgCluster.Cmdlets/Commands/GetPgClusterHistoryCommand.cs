@@ -47,6 +47,13 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
     [ArgumentCompleter(typeof(OperationKindCompleter))]
     public string[]? Kind { get; set; }
 
+    /// <summary>
+    /// Omits the agents' routine entries: successful changes of replication roles and of the synchronous standbys. An entry about too few
+    /// synchronous standbys is not routine.
+    /// </summary>
+    [Parameter(ParameterSetName = RangeSet)]
+    public SwitchParameter ExcludeRoutine { get; set; }
+
     /// <inheritdoc/>
     private protected override bool ContinuesAfterError => true;
 
@@ -62,6 +69,11 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
         }
 
         var recent = ofKind.FindAll(r => Since is null || r.StartedAt >= Since);
+        if (ExcludeRoutine)
+        {
+            recent.RemoveAll(OperationSummary.IsRoutine);
+        }
+
         var (found, missing) = NamePattern.Select(recent, Id, r => r.Id);
         var wantsAll = First is null && Last is null;
         for (var i = 0; i < found.Count; i++)

@@ -31,6 +31,12 @@ public sealed class GetPgClusterLogCommand : ClusterCmdlet
     [Duration]
     public TimeSpan? Duration { get; set; }
 
+    /// <summary>The start of the period, as a time or as a duration such as <c>2h</c>. It replaces <c>-Duration</c>.</summary>
+    [Parameter]
+    [ValidateNotNull]
+    [PastTime]
+    public DateTimeOffset? Since { get; set; }
+
     /// <summary>The logs to read.</summary>
     [Parameter]
     [ValidateNotNullOrEmpty]
@@ -43,6 +49,11 @@ public sealed class GetPgClusterLogCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        if (Since is not null && (Duration is not null || Operation is not null))
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "-Since cannot be combined with -Duration or -Operation");
+        }
+
         var span = Duration ?? (Operation is null ? TimeSpan.FromMinutes(5) : TimeSpan.FromSeconds(15));
         if (span < TimeSpan.Zero || span > TimeSpan.FromDays(365))
         {
@@ -54,7 +65,7 @@ public sealed class GetPgClusterLogCommand : ClusterCmdlet
         // A piped report binds to -Operation, and its node also binds to -Name. That name is ignored, so that all nodes' logs are returned.
         var names = Input.IsPiped(nameof(Operation)) && Input.IsPiped(nameof(Name)) ? null : NamesBelow(Name);
         var nodes = NamePattern.Require(diagnostics.Nodes, names, name => name, "node", Reason.NodeNotFound);
-        var since = (Operation?.StartedAt ?? TimeProvider.System.GetUtcNow()) - span;
+        var since = Since ?? (Operation?.StartedAt ?? TimeProvider.System.GetUtcNow()) - span;
         var until = (Operation?.StartedAt.AddSeconds(Operation.DurationSeconds) + span) ?? DateTimeOffset.MaxValue;
         var log = await diagnostics.GetLogAsync(nodes, Source, since, until, cancellationToken);
         foreach (var note in log.Notes)

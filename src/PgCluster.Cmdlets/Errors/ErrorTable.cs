@@ -228,9 +228,16 @@ public static class ErrorTable
     private static ErrorRecord Record(ErrorEntry entry, Exception exception, object? target, string? remedy = null) =>
         new(exception, entry.Id, entry.Category, target)
         {
-            ErrorDetails = new ErrorDetails(exception.Message)
+            ErrorDetails = new ErrorDetails(WithoutRemedy(exception.Message, remedy))
             {
                 RecommendedAction = string.IsNullOrEmpty(remedy) ? entry.RecommendedAction : VisibleText.Of(remedy)
             },
         };
+
+    /// <summary>PowerShell prints the recommended action below the message, which must therefore not repeat it.</summary>
+    private static string WithoutRemedy(string message, string? remedy)
+    {
+        var at = string.IsNullOrEmpty(remedy) ? -1 : message.IndexOf($" -- {remedy}", StringComparison.Ordinal);
+        return at < 0 ? message : message.Remove(at, $" -- {remedy}".Length);
+    }
 }

@@ -9,7 +9,16 @@ namespace PgCluster.Cmdlets;
 /// </summary>
 public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
 {
+    // The most parts of ParallelReads that run at once.
+    private const int MostReads = 64;
+
     private readonly CancellationTokenSource _stop = new();
+
+    // The reads that have been started, in the order of their output. The last one of each pipeline record is marked.
+    private readonly Queue<(CmdletWork Work, bool EndsRecord)> _reads = new();
+
+    // The first terminating error of a read. It is thrown when the other reads have written their output.
+    private ErrorRecord? _failedRead;
 
     // Set by Fail. If the error was not terminating, PowerShell still calls the remaining methods, which must then do nothing.
     private bool _hasEnded;
@@ -33,6 +42,13 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
 
     /// <summary>The sessions of the cmdlet's runspace. Unlike <see cref="RunspaceSessions.Current"/>, any thread may read them.</summary>
     private protected RunspaceSessions Sessions => _runspaceSessions ?? throw new InvalidOperationException("the cmdlet has not begun");
+
+    /// <summary>
+    /// True if no command before this one can notice that a record's output comes after the next record. That holds for input from an
+    /// expression, and directly from Get-PgCluster. Another command could close a session, or change a variable that a later one reads.
+    /// </summary>
+    private protected bool MayReadAhead =>
+        MyInvocation.PipelinePosition == 1 || MyInvocation.PipelinePosition == Sessions.ListingPosition + 1;
 
     /// <summary>True if the current pipeline object is ignored, such as a blank row of a CSV file.</summary>
     private protected virtual bool SkipsRecord => false;
@@ -65,12 +81,19 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     /// <param name="cancellationToken">Cancelled when the cmdlet is stopped, or the output of a query has no consumer.</param>
     protected virtual Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => Task.CompletedTask;
 
+    /// <summary>
+    /// Independent parts that replace <see cref="ProcessAsync"/> for the current record; null to call that instead. They run in parallel,
+    /// and with those of later records if <see cref="MayReadAhead"/>. Called on the pipeline thread.
+    /// </summary>
+    private protected virtual IReadOnlyList<Func<CmdletPipeline, CancellationToken, Task>>? ParallelReads() => null;
+
     /// <summary>Closes what the cmdlet opened, however it ended. Must not write and must not throw.</summary>
     protected virtual ValueTask CloseAsync() => ValueTask.CompletedTask;
 
     /// <inheritdoc/>
-    protected sealed override void BeginProcessing() => Run(
-        () =>
+    protected sealed override void BeginProcessing()
+    {
+        Prepare(() =>
         {
             _runspaceSessions = RunspaceSessions.Current;
             RefuseNullArguments();
@@ -78,23 +101,53 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
             IgnoresAttribute.Warn(this);
             Verdict?.Begin();
             PrepareBegin();
-        },
-        BeginAsync);
+        });
+        Run(BeginAsync);
+    }
 
     /// <inheritdoc/>
     protected sealed override void ProcessRecord()
     {
-        if (!SkipsRecord)
+        if (SkipsRecord)
         {
-            Run(PrepareProcess, ProcessAsync, expectsInput: MyInvocation.ExpectingInput);
+            return;
+        }
+
+        IReadOnlyList<Func<CmdletPipeline, CancellationToken, Task>>? reads = null;
+        Prepare(() =>
+        {
+            PrepareProcess();
+            reads = ParallelReads();
+        });
+        if (reads is null)
+        {
+            FinishReads();
+            Run(ProcessAsync, expectsInput: MyInvocation.ExpectingInput);
             Verdict?.EndRecord();
+            return;
+        }
+
+        foreach (var (index, read) in reads.Index())
+        {
+            if (_reads.Count == MostReads)
+            {
+                FinishOldestRead();
+            }
+
+            _reads.Enqueue((new CmdletWork(this, read, _stop.Token), EndsRecord: index == reads.Count - 1));
+        }
+
+        if (!MayReadAhead)
+        {
+            FinishReads();
         }
     }
 
     /// <inheritdoc/>
     protected sealed override void EndProcessing()
     {
-        Run(null, EndAsync);
+        FinishReads();
+        Run(EndAsync);
         Verdict?.End();
     }
 
@@ -125,6 +178,11 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     {
         if (disposing)
         {
+            while (_reads.TryDequeue(out var read))
+            {
+                read.Work.Dispose();
+            }
+
             // Off this thread: a host's synchronization context must not be waited on by its own thread.
             Task.Run(async () => await CloseAsync()).GetAwaiter().GetResult();
             _stop.Dispose();
@@ -137,8 +195,14 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     /// </summary>
     private void Fail(ErrorRecord error)
     {
-        _hasEnded = true;
         Verdict?.NoteError(error);
+        End(error);
+    }
+
+    /// <summary>Like <see cref="Fail"/>, for an error that the verdict has counted already.</summary>
+    private void End(ErrorRecord error)
+    {
+        _hasEnded = true;
         var isReadOnly = MyInvocation.MyCommand
             is CmdletInfo { Verb: "Get" or "Test" or "Wait" or "Watch" or "Show" or "Export" or "Disconnect" };
         var errorAction = MyInvocation.BoundParameters.GetValueOrDefault("ErrorAction");
@@ -182,8 +246,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         }
     }
 
-    /// <param name="expectsInput">True if further pipeline input may follow.</param>
-    private void Run(Action? prepare, Func<CmdletPipeline, CancellationToken, Task> work, bool expectsInput = false)
+    private void Prepare(Action prepare)
     {
         if (_hasEnded)
         {
@@ -192,11 +255,56 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
 
         try
         {
-            prepare?.Invoke();
+            prepare();
         }
         catch (Exception e) when (e is PgClusterException or PgCmdletException)
         {
+            FinishReads();
             Fail(ErrorTable.ToRecord(e));
+        }
+    }
+
+    private void FinishReads()
+    {
+        while (_reads.Count > 0)
+        {
+            FinishOldestRead();
+        }
+
+        if (_failedRead is { } failure)
+        {
+            _failedRead = null;
+            End(failure);
+        }
+    }
+
+    private void FinishOldestRead()
+    {
+        var (work, endsRecord) = _reads.Dequeue();
+        if (Finish(work, expectsInput: false) is { } failure)
+        {
+            Verdict?.NoteError(failure);
+            if (_failedRead is null)
+            {
+                _failedRead = failure;
+            }
+            else
+            {
+                WriteError(failure.For(this));
+            }
+        }
+
+        if (endsRecord)
+        {
+            Verdict?.EndRecord();
+        }
+    }
+
+    /// <param name="expectsInput">True if further pipeline input may follow.</param>
+    private void Run(Func<CmdletPipeline, CancellationToken, Task> work, bool expectsInput = false)
+    {
+        if (_hasEnded)
+        {
             return;
         }
 
@@ -205,53 +313,29 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
             throw new PipelineStoppedException();
         }
 
-        using var cancel = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
-        using var pipeline = new CmdletPipeline(this, cancel);
-        var worker = Task.Run(
-            async () =>
-            {
-                CmdletPipeline.Current = pipeline;
-                try
-                {
-                    await work(pipeline, cancel.Token);
-                }
-                finally
-                {
-                    pipeline.Complete();
-                }
-            },
-            CancellationToken.None);
+        if (Finish(new CmdletWork(this, work, _stop.Token), expectsInput) is { } failure)
+        {
+            Fail(failure);
+        }
+    }
 
-        // This thread now writes the worker's output until the work has finished. thrown is an exception of PowerShell during such a write,
-        // and failure is an exception of the work itself.
-        var thrown = pipeline.Pump();
-        ErrorRecord? failure = null;
-        try
-        {
-            worker.GetAwaiter().GetResult();
-        }
-        catch (OperationCanceledException) when (cancel.IsCancellationRequested)
-        {
-            // The cmdlet was stopped. Any other cancellation is a timeout, and therefore an error.
-        }
-#pragma warning disable CA1031 // Whatever the work threw becomes the cmdlet's error, or it would reach the user as a defect of PowerShell.
-        catch (Exception e)
-#pragma warning restore CA1031
-        {
-            failure = ErrorTable.ToRecord(e);
-        }
+    /// <summary>Writes the output of the work until it has ended, and disposes of it. Returns its error, or null.</summary>
+    private ErrorRecord? Finish(CmdletWork work, bool expectsInput)
+    {
+        using var finished = work;
+        var (thrown, failure) = work.Finish();
 
         // A later command has stopped the pipeline during a change. Its exception is rethrown below, before Fail could report anything.
-        if (pipeline.HasLostConsumer && !Stopping)
+        if (work.Pipeline.HasLostConsumer && !Stopping)
         {
             if (failure is not null)
             {
-                pipeline.WriteLateError(failure);
+                work.Pipeline.WriteLateError(failure);
             }
 
             if (expectsInput)
             {
-                pipeline.WriteLateWarning(
+                work.Pipeline.WriteLateWarning(
                     $"A later command stopped the pipeline, so {MyInvocation.MyCommand.Name} skips any remaining input. "
                     + "To process all input, assign the output to a variable first.");
             }
@@ -264,9 +348,6 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
             throw new PipelineStoppedException();
         }
 
-        if (failure is not null)
-        {
-            Fail(failure);
-        }
+        return failure;
     }
 }

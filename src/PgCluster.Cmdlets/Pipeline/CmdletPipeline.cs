@@ -280,6 +280,9 @@ public sealed class CmdletPipeline : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _queue.Dispose();
 
+    /// <summary>Completes when the pipeline thread serves this queue, which is after it has finished all earlier work.</summary>
+    internal Task WaitForTurnAsync() => AskAsync(static _ => true);
+
     /// <summary>For the next part of a confirmed change. Returns false, with a warning, if the consumer is lost.</summary>
     internal Task<bool> MayBeginAsync(string change) => AskAsync(_ => MayBegin(change));
 
@@ -348,6 +351,15 @@ public sealed class CmdletPipeline : IDisposable
         // Even after an error, because an uncompleted progress bar stays on the screen.
         Try(CompleteProgress, ref thrown);
         return _consumerStop ?? thrown;
+    }
+
+    /// <summary>Like <see cref="Pump"/> for cancelled work, but writes nothing.</summary>
+    internal void Discard()
+    {
+        foreach (var item in _queue.GetConsumingEnumerable())
+        {
+            item.Refuse?.Invoke();
+        }
     }
 
     private bool MayBegin(string change)

@@ -69,6 +69,8 @@ internal sealed class TestVerdict(AsyncPgCmdlet cmdlet, ITestCmdlet options)
     public async Task WriteAsync(
         CmdletPipeline pipeline, string subject, IReadOnlyList<PreflightCheck> checks, IEnumerable<object>? objects)
     {
+        // Clusters are tested in parallel, but counted in order.
+        await pipeline.WaitForTurnAsync();
         checks = checks.Count > 0 ? checks : [Result("Selection", passed: false, "nothing was tested")];
         var failed = checks.Where(c => c.Status == CheckStatus.Failed).ToList();
         _hasPassed = (_hasPassed ?? true) && failed.Count == 0;
@@ -79,7 +81,8 @@ internal sealed class TestVerdict(AsyncPgCmdlet cmdlet, ITestCmdlet options)
 
         if (options.AsPester)
         {
-            await pipeline.WriteAsync(await pipeline.AskAsync(_ => Container(subject, checks)));
+            var cluster = pipeline.Origin?.Name;
+            await pipeline.WriteAsync(await pipeline.AskAsync(_ => Container(subject, checks, cluster)));
         }
         else if (!IsQuiet)
         {
@@ -134,12 +137,12 @@ internal sealed class TestVerdict(AsyncPgCmdlet cmdlet, ITestCmdlet options)
         else if (options.AsPester && (_errors.Count > 0 || _hasPassed is null))
         {
             // Errors and missing input are in no subject's container. They get their own, so that the Pester run fails.
-            cmdlet.WriteObject(Container(
-                cmdlet.MyInvocation.MyCommand.Name, [.. _errors.DefaultIfEmpty(Result("Selection", passed: false, "there was no input"))]));
+            PreflightCheck[] failures = [.. _errors.DefaultIfEmpty(Result("Selection", passed: false, "there was no input"))];
+            cmdlet.WriteObject(Container(cmdlet.MyInvocation.MyCommand.Name, failures, cluster: null));
         }
     }
 
-    private PSObject Container(string subject, IReadOnlyList<PreflightCheck> checks) => cmdlet.InvokeCommand.InvokeScript(
+    private PSObject Container(string subject, IReadOnlyList<PreflightCheck> checks, string? cluster) => cmdlet.InvokeCommand.InvokeScript(
         "New-PesterContainer -Path $args[0] -Data @{ Subject = $args[1]; Checks = $args[2]; Cluster = $args[3] }",
-        Path.GetFullPath("../PgCluster.Checks.ps1", ModuleFiles.Bin), subject, checks.ToArray(), cmdlet.OutputOrigin?.Name)[0];
+        Path.GetFullPath("../PgCluster.Checks.ps1", ModuleFiles.Bin), subject, checks.ToArray(), cluster)[0];
 }

@@ -26,6 +26,8 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
 
     // The parameters on the command line. Any other bound parameter comes from the pipeline.
     private string[] _given = [];
+
+    // That of the running ProcessAsync. Null while the pipeline thread itself opens the sessions, for ParallelReads.
     private CmdletPipeline? _pipeline;
 
     private ClusterChoice Choice => _choice ?? throw new InvalidOperationException("no cluster has been chosen yet");
@@ -74,6 +76,11 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// <summary>True if the remaining piped records are processed after one fails.</summary>
     private protected virtual bool ContinuesAfterError => false;
 
+    /// <summary>
+    /// True if several clusters may be read at once. <see cref="RunAsync"/> then runs on a copy of the cmdlet for each cluster.
+    /// </summary>
+    private protected virtual bool ReadsInParallel => MyInvocation.MyCommand is CmdletInfo { Verb: "Get" or "Test" or "Compare" };
+
     /// <summary>True if a cluster as input selects all its nodes, although the names are mandatory.</summary>
     private protected virtual bool AcceptsWholeCluster => false;
 
@@ -120,6 +127,11 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         // its own cluster is ignored. A piped property Cluster is ignored if Input.Origins has the same fact with more detail.
         var isCopied = CopiesInput && _given.Intersect(CmdletInput.ClusterParameters).Any();
         _names = Input.IsPiped(nameof(Cluster)) && Input.Origins.Count > 0 ? [] : Cluster ?? [];
+        if (ReadsInParallel && !Input.IsPiped(nameof(Cluster)))
+        {
+            _names = [.. _names.SelectMany(ExpandWildcard)];
+        }
+
         _choice = new()
         {
             Connection = Connection,
@@ -148,6 +160,27 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         }
     }
 
+    private protected override IReadOnlyList<Func<CmdletPipeline, CancellationToken, Task>>? ParallelReads()
+    {
+        if (!ReadsInParallel)
+        {
+            return null;
+        }
+
+        _pipeline = null;
+        if (_names.Length > 1)
+        {
+            return [.. ResolveList().Select(ReadOf)];
+        }
+
+        if (Input.IsCluster && MayReadAhead && TryResolve() is { } session)
+        {
+            return [ReadOf(session)];
+        }
+
+        return null;
+    }
+
     /// <inheritdoc/>
     protected override async ValueTask CloseAsync()
     {
@@ -166,7 +199,15 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         {
             session = PgClusterSession.Open(file);
             _own.Add(file, session);
-            _pipeline?.Verbose($"Opened cluster '{session.Cluster}' from {file} for this command.");
+            var message = $"Opened cluster '{session.Cluster}' from {file} for this command.";
+            if (_pipeline is null)
+            {
+                WriteVerbose(VisibleText.Of(message));
+            }
+            else
+            {
+                _pipeline.Verbose(message);
+            }
         }
 
         return session;
@@ -239,13 +280,73 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         }
     }
 
+    /// <summary>The names of the connected and known clusters that match a pattern. Any other name is returned as it is.</summary>
+    private IEnumerable<string> ExpandWildcard(string name)
+    {
+        if (!WildcardPattern.ContainsWildcardCharacters(name))
+        {
+            return [name];
+        }
+
+        var pattern = new WildcardPattern(name, WildcardOptions.IgnoreCase | WildcardOptions.CultureInvariant);
+        var connected = Sessions.Open.Select(session => session.Cluster).Where(pattern.IsMatch);
+        var known = ClusterCatalog.Read().Where(one => pattern.IsMatch(one.Name) || pattern.IsMatch(one.FileName));
+        string[] names = [.. connected.Union(known.Select(one => one.FileName)).Order(StringComparer.OrdinalIgnoreCase)];
+        if (names.Length == 0)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"no cluster matches '{name}'")
+            {
+                Remedy = "run Connect-PgCluster, or put the clusters' files into a configuration folder",
+            };
+        }
+
+        return names;
+    }
+
+    /// <summary>The work for one cluster. The copy keeps the parameters of the current record while PowerShell binds the next.</summary>
+    private Func<CmdletPipeline, CancellationToken, Task> ReadOf(PgClusterSession session)
+    {
+        if (IsRepetition(session))
+        {
+            return static (_, _) => Task.CompletedTask;
+        }
+
+        var copy = (ClusterCmdlet)MemberwiseClone();
+        copy._session = session;
+        return async (pipeline, cancellationToken) =>
+        {
+            pipeline.Origin = session.Origin;
+            try
+            {
+                await copy.RunAsync(pipeline, cancellationToken);
+            }
+            catch (PgClusterException e) when (ContinuesAfterError)
+            {
+                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e));
+            }
+        };
+    }
+
+    /// <summary>Null if the cluster of the current record cannot be opened. <see cref="ProcessAsync"/> then reports why.</summary>
+    private PgClusterSession? TryResolve()
+    {
+        try
+        {
+            return Resolve(Choice);
+        }
+        catch (Exception e) when (e is PgClusterException or PgCmdletException)
+        {
+            return null;
+        }
+    }
+
     /// <param name="session">Null to open the session when it is first used.</param>
     private async Task RunInAsync(PgClusterSession? session, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         _session = session;
         try
         {
-            if (!IsRepetition())
+            if (!IsRepetition(session))
             {
                 await RunAsync(pipeline, cancellationToken);
             }
@@ -266,21 +367,23 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
     /// does one cluster that is piped in through several files or sessions. Only the same session, piped in again as a whole cluster, runs
     /// again.
     /// </summary>
-    private bool IsRepetition()
+    /// <param name="session">Null for that of the current record.</param>
+    private bool IsRepetition(PgClusterSession? session)
     {
         if (!Input.SelectsOnlyItsCluster && !Input.IsCluster)
         {
             return false;
         }
 
-        var earlier = _processed.Find(Session.IsSameCluster);
+        session ??= Session;
+        var earlier = _processed.Find(session.IsSameCluster);
         if (earlier is null)
         {
-            _processed.Add(Session);
+            _processed.Add(session);
             return false;
         }
 
-        var isRequestedAgain = !Input.SelectsOnlyItsCluster && earlier == Session;
+        var isRequestedAgain = !Input.SelectsOnlyItsCluster && earlier == session;
         return !isRequestedAgain;
     }
 

@@ -31,6 +31,9 @@ internal sealed class RunspaceSessions
         }
     }
 
+    /// <summary>The pipeline position of a Get-PgCluster that is writing its complete list; null otherwise.</summary>
+    public int? ListingPosition { get; set; }
+
     /// <summary>Open sessions, the latest first.</summary>
     public IReadOnlyList<PgClusterSession> Open
     {

@@ -73,7 +73,7 @@ internal sealed record ClusterChoice
         }
 
         var remedy = Name?.Contains('*', StringComparison.Ordinal) == true
-            ? $"to use a wildcard, pipe in the output of Get-PgCluster {Name}"
+            ? $"to change clusters by a wildcard, pipe in the output of Get-PgCluster {Name}"
             : "run Connect-PgCluster for that cluster, or put its file into a configuration folder";
         throw Refusal($"{(Name is null ? "the input belongs to" : "-Cluster names")} cluster {origin}, which is not connected", remedy);
     }

@@ -268,7 +268,7 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
             Actor = $"agent of {_self.Name}",
             StartedAt = began,
             DurationSeconds = took.TotalSeconds,
-            Steps = [new StepReport(isShort ? "degrade" : "change", StepPhase.Run, _self.Name, 0, took.TotalSeconds, true, why)],
+            Steps = [new StepReport(isShort ? StepNames.Degrade : "change", StepPhase.Run, _self.Name, 0, took.TotalSeconds, true, why)],
         };
         await OperationHistory.AddAsync(node.Store, report, cancellationToken);
     }

@@ -66,11 +66,16 @@ function Wait-Until {
     }
 }
 
-# Returns the error that a script throws. Fails if it throws none.
+# Returns the error that a script throws, and fails if it throws none. As text, it is the exception's message, which has the remedy too.
 function Get-ErrorOf {
     param([Parameter(Mandatory)] [scriptblock] $Script)
 
-    try { & $Script > $null } catch { return $_ }
+    try {
+        & $Script > $null
+    }
+    catch {
+        return $_ | Add-Member ScriptMethod ToString { $this.Exception.Message } -Force -PassThru
+    }
     throw 'it did not fail'
 }
 

@@ -72,17 +72,26 @@ Describe 'A tour of one cluster' -Tag Cluster {
         (Get-PgSyncedNode -PastLsn $written | Invoke-PgQuery 'SELECT count(*) FROM orders WHERE id > @id' @{ id = 40 }).count |
             Should -Be 60
         { Invoke-PgQuery 'DELETE FROM orders WHERE id = @id' @{ orderId = 5 } } | Should -Throw -ErrorId 'InvalidArgument,*'
+        $failure = Get-ErrorOf { Invoke-PgQuery 'SELEKT 1' -ErrorAction Stop }
+        $failure.Exception.SqlState | Should -Be 42601
+        $failure.ErrorDetails.RecommendedAction | Should -Be 'correct the statement'
     }
 
     It 'runs a planned failover without a client error, and records it' {
         Test-PgFailover pg02 | Should -BeTrue
-        Use-Writer { Invoke-PgFailover pg02 -Reason 'kernel update' | Assert-Success }
+        $refusal = (Get-ErrorOf { Invoke-PgFailover pg09 }).ErrorDetails
+        $refusal.Message | Should -Not -Match ([regex]::Escape($refusal.RecommendedAction))
+        Use-Writer { Invoke-PgFailover -To pg02 -Reason 'kernel update' | Assert-Success }
         Invoke-Client 'SELECT inet_server_port()' | Should -Be (Get-PgClusterNode pg02).Port
         $report = Get-PgClusterHistory | Where-Object Why -EQ 'kernel update'
         (Wait-PgOperation $report.Id).NewPrimary | Should -Be pg02
         (Watch-PgPrimary | Select-Object -First 1).Primary | Should -Be pg02
         (Watch-PgCluster | Select-Object -First 1).Node | Should -Be pg02
         ($report | Get-PgClusterLog).Node | Should -Contain pg02
+        (Get-PgClusterLog -Since $report.StartedAt).Node | Should -Contain pg02
+        ((Get-PgClusterHistory $report.Id | Out-String).Trim() -split "`n")[-1] | Should -Match '^Failover of .*: Succeeded'
+        (Get-PgClusterHistory -ExcludeRoutine).Id | Should -Contain $report.Id
+        Get-PgClusterHistory -ExcludeRoutine | Where-Object { $_.Steps.Name -eq 'change' } | Should -BeNullOrEmpty
         $null = $report | Export-PgClusterReport "$TestDrive/failover.html"
         "$TestDrive/failover.html" | Should -FileContentMatch 'kernel update'
     }
@@ -111,6 +120,9 @@ Describe 'A tour of one cluster' -Tag Cluster {
         Wait-Until { Get-PgActivity | Where-Object Query -Like 'LOCK*' } 'the lock'
         $reader = Start-Client 'SELECT FROM orders; \q'
         Wait-Until { Get-PgActivity | Where-Object IsRootBlocker } 'a blocked reader'
+        $blocker = Get-PgActivity | Where-Object IsRootBlocker
+        $blocker.Duration | Should -BeGreaterThan ([timespan]::Zero)
+        $blocker.ApplicationName | Should -Be psql
         Get-PgActivity | Where-Object IsRootBlocker | Stop-PgActivity | Assert-Success
         Wait-Until { $reader.HasExited } 'the reader to finish'
         Stop-Client
@@ -118,7 +130,10 @@ Describe 'A tour of one cluster' -Tag Cluster {
 
     It 'changes, compares, imports and resets settings' {
         Use-Writer {
-            Set-PgClusterSetting @{ work_mem = '8MB' } | Assert-Success
+            $report = Set-PgClusterSetting @{ work_mem = '8MB' }
+            $report | Assert-Success
+            ($report | Out-String).Trim() -split "`n" | Should -HaveCount 3
+            (Get-PgClusterHistory -Kind settings -First 1).Details | Should -Match "work_mem: '.*' -> '8MB'"
             Get-Value "current_setting('work_mem')" | Should -Be '8MB', '8MB', '8MB'
             $file = Export-PgClusterSetting "$TestDrive/settings.conf"
             Reset-PgClusterSetting work_mem | Assert-Success
@@ -135,6 +150,8 @@ Describe 'A tour of one cluster' -Tag Cluster {
             Add-PgClusterAccess $rule | Assert-Success
             { Invoke-Client 'SELECT 1' $direct } | Should -Throw '*pg_hba.conf*'
             Remove-PgClusterAccess $rule | Assert-Success
+            (Add-PgClusterAccess -Database 'my app', crm -User ann -Address 10.1.2.3 -WhatIf).NewValue |
+                Should -Contain 'hostssl "my app",crm ann 10.1.2.3/32 scram-sha-256'
             Invoke-Client 'SELECT 1' $direct | Should -Be 1
             Set-PgClusterAccess (@($rule) + (Get-PgClusterAccess | Where-Object Position).Rule) | Assert-Success
             { Invoke-Client 'SELECT 1' $direct } | Should -Throw '*pg_hba.conf*'
@@ -232,6 +249,9 @@ Describe 'A tour of one cluster' -Tag Cluster {
     It 'takes, tests and removes backups' {
         $first = (Get-PgBackup)[0]
         Use-Writer { (Backup-PgCluster -Type Full | Test-PgBackup).Passed | Should -BeTrue }
+        $last = Get-PgBackup -Last 1
+        $last.Size | Should -BeGreaterThan 1MB
+        (Get-PgBackup | Where-Object StartTime -GT $first.StartTime).Label | Should -Be $last.Label
         $null = $first | Remove-PgBackup
         (Get-PgBackup).Label | Should -Not -Contain $first.Label
     }

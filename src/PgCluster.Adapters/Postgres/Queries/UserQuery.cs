@@ -60,8 +60,26 @@ internal static class UserQuery
             throw new PgClusterException(reason, $"{what} failed on {cluster.Name}/{node.Name}: {DriverError.Describe(e)}{hint}", e)
             {
                 Target = node.Name,
+                Remedy = isConnectionFailure ? null : RemedyOf(isLoggedIn, e),
             };
         }
+    }
+
+    private static string RemedyOf(bool isLoggedIn, Exception error)
+    {
+        if (!isLoggedIn)
+        {
+            return "correct the database or the login: -Credential, or PGUSER with your password file";
+        }
+
+        return error switch
+        {
+            PostgresException { Hint: { Length: > 0 } hint } => hint,
+            PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } => "grant the privilege, or log in as another role",
+            PostgresException { SqlState: PostgresErrorCodes.ReadOnlySqlTransaction } => "run the statement on the primary",
+            PostgresException { SqlState: PostgresErrorCodes.QueryCanceled } => "allow the statement more time",
+            _ => "correct the statement",
+        };
     }
 
     private static NpgsqlCommand CommandOf(SqlStatement statement, NpgsqlConnection connection)

@@ -12,6 +12,13 @@ public sealed class GetPgBackupCommand : ClusterCmdlet
     [Parameter]
     public SwitchParameter Range { get; set; }
 
+    /// <summary>Returns only this number of the newest backups or periods.</summary>
+    [Parameter]
+    [ValidateRange(0, int.MaxValue)]
+    [Alias("Newest")]
+    [Number]
+    public int? Last { get; set; }
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
@@ -21,7 +28,9 @@ public sealed class GetPgBackupCommand : ClusterCmdlet
             pipeline.Warning(gap);
         }
 
-        foreach (var item in Range ? ranges : (IEnumerable<object>)backups)
+        // Both lists begin with the oldest.
+        var items = Range ? ranges : (IEnumerable<object>)backups;
+        foreach (var item in items.TakeLast(Last ?? int.MaxValue))
         {
             await pipeline.WriteAsync(item);
         }

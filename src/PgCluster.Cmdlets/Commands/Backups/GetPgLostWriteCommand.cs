@@ -20,6 +20,9 @@ public sealed class GetPgLostWriteCommand : ClusterCmdlet
     [ValidateNotNullOrEmpty]
     public string? Id { get; set; }
 
+    // It starts a temporary server.
+    private protected override bool ReadsInParallel => false;
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {

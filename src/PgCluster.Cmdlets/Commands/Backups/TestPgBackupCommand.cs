@@ -41,6 +41,9 @@ public sealed class TestPgBackupCommand : ClusterCmdlet, ITestCmdlet
     [Parameter]
     public SwitchParameter AsPester { get; set; }
 
+    // It restores a backup, and runs the caller's script.
+    private protected override bool ReadsInParallel => false;
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {

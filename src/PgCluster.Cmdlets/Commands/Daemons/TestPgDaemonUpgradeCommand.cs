@@ -25,6 +25,9 @@ public sealed class TestPgDaemonUpgradeCommand : DaemonCmdlet, ITestCmdlet
     [Parameter]
     public SwitchParameter AsPester { get; set; }
 
+    // It starts processes.
+    private protected override bool ReadsInParallel => false;
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {

@@ -13,7 +13,7 @@ public abstract class FailoverCmdlet : ClusterCmdlet
     /// forced failover, the most advanced WAL position ranks first.
     /// </summary>
     [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
-    [Alias("Node")]
+    [Alias("Node", "To")]
     [ValidateNotNullOrEmpty]
     [NameFromObject("node")]
     [ArgumentCompleter(typeof(NodeCompleter))]

@@ -37,6 +37,9 @@ public sealed class TestPgNotificationCommand : ClusterCmdlet, ITestCmdlet
     /// <inheritdoc/>
     private protected override bool ContinuesAfterError => true;
 
+    // It sends messages.
+    private protected override bool ReadsInParallel => false;
+
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {

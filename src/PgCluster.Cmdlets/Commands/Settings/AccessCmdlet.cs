@@ -61,6 +61,7 @@ public abstract class AccessCmdlet : SettingsCmdlet
         // The rules are a copy if they were read from another cluster than the one that is changed.
         var isCopy = !Input.Origins.All(Session.Origin.Matches);
         _rows.Add(Session, _current.Select(row => row with { IsCopy = isCopy }));
+        _rows.Add(Session, ComposeRules().Select(line => new AccessRow(line)));
         var expectsMoreRules = InputObject is not null || Input.IsPiped("Rule");
         if (expectsMoreRules)
         {
@@ -84,6 +85,9 @@ public abstract class AccessCmdlet : SettingsCmdlet
             string[] maps = [.. rows.Where(row => row.IsUserMap).Select(row => row.Line).Distinct()];
             await ChangeAsync(cluster, Request(rules, maps is [] ? null : maps), pipeline, cancellationToken);
         });
+
+    /// <summary>The rules that separate parameters describe, for the current cluster.</summary>
+    private protected virtual IEnumerable<string> ComposeRules() => [];
 
     /// <summary>Each list is null if the input has no such lines.</summary>
     private protected abstract SettingsRequest Request(IReadOnlyList<string>? rules, IReadOnlyList<string>? maps);

@@ -9,16 +9,24 @@ namespace PgCluster.Commands;
 [OutputType(typeof(SettingDifference))]
 public sealed class ComparePgClusterSettingCommand : ClusterCmdlet
 {
+    private string? _file;
+
     /// <summary>The settings file. Without it, only the nodes are compared with the cluster's settings.</summary>
     [Parameter(Position = 0)]
     [ValidateNotNullOrEmpty]
     public string? Path { get; set; }
 
     /// <inheritdoc/>
+    protected override void PrepareBegin()
+    {
+        base.PrepareBegin();
+        _file = Path is null ? null : GetUnresolvedProviderPathFromPSPath(Path);
+    }
+
+    /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var text = Path is null ? null
-            : SettingsPresentation.ReadFile(await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(Path)));
+        var text = _file is null ? null : SettingsPresentation.ReadFile(_file);
         foreach (var difference in await Client.Settings.CompareAsync(text, cancellationToken))
         {
             await pipeline.WriteAsync(difference);

@@ -5,7 +5,8 @@ BeforeDiscovery {
 
     # The parameters of each cmdlet, pinned: one that goes or changes its name breaks scripts.
     $pinned = @{
-        'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Position', 'Reason', 'Rule', 'UserMap', 'WhatIf'
+        'Add-PgClusterAccess'   = 'ConfigFile', 'Confirm', 'Connection', 'InputObject', 'Position', 'Reason', 'Rule', 'UserMap', 'WhatIf',
+            'Address', 'Database', 'Method', 'User'
         'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'ExcludeNode', 'FailureDomain',
             'HostName', 'Http', 'Install', 'LogFile', 'Name', 'NoFailover',
             'NoWait', 'Package', 'PoolerOnly', 'Port', 'Reason', 'Replace', 'Site', 'TimeoutSec', 'Weight', 'WhatIf', 'Witness'
@@ -18,11 +19,11 @@ BeforeDiscovery {
         'Disconnect-PgCluster'  = , 'Connection'
         'Export-PgClusterReport' = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'InputObject', 'Month', 'Path', 'WhatIf'
         'Export-PgClusterSetting' = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Path', 'Revision', 'WhatIf'
-        'Get-PgBackup'          = 'ConfigFile', 'Connection', 'Range'
+        'Get-PgBackup'          = 'ConfigFile', 'Connection', 'Last', 'Range'
         'Get-PgCluster'         = 'ConfigFile', 'Connection', 'Name', 'ThrottleLimit'
         'Get-PgClusterAccess'   = 'ConfigFile', 'Connection', 'UserMap'
-        'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'First', 'Id', 'Last', 'Kind', 'Since'
-        'Get-PgClusterLog'      = 'ConfigFile', 'Connection', 'Duration', 'Name', 'Operation', 'Source'
+        'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'ExcludeRoutine', 'First', 'Id', 'Last', 'Kind', 'Since'
+        'Get-PgClusterLog'      = 'ConfigFile', 'Connection', 'Duration', 'Name', 'Operation', 'Since', 'Source'
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name', 'Role'
         'Get-PgClusterSession'  = , 'Name'
         'Get-PgClusterSetting'  = 'ConfigFile', 'Connection', 'Setting', 'Node'

@@ -94,9 +94,10 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         string[] first = all[..1];
         var number = Planned.Proposal.Next.Number.ToString(CultureInfo.InvariantCulture);
         LockAndRecheckSteps(view);
-        Step("apply", $"write revision {number} on {first[0]}, reload, and verify with a new login", first, LoadTimeout,
+        Step(StepNames.Apply, $"write revision {number} on {first[0]}, reload, and verify with a new login", first, LoadTimeout,
             Guarded(ct => ApplyAsync(first, first, view, ct)), undo: ("return every node to the previous revision", _ => RevertAsync(all)));
-        Step("apply", "do the same on the other nodes", all[1..], LoadTimeout, Guarded(ct => ApplyAsync(all[1..], all, view, ct)));
+        Step(StepNames.Apply, "do the same on the other nodes", all[1..], LoadTimeout,
+            Guarded(ct => ApplyAsync(all[1..], all, view, ct)));
         RestartSteps(view, assessment.Restarts, isIrreversible: false);
         Step(StepNames.Verify, "verify that the new values are in force", all, LoadTimeout, Guarded(ct => VerifyAsync(all, ct)));
         Step("accept", $"store revision {number} as the cluster's settings", null, Options.LockTimeout, AcceptAsync, pointOfNoReturn: true,
@@ -123,7 +124,8 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         await AtOnce.EachAsync(
             [.. view.Nodes.Where(node => node.AcceptsConnections).Select(node => node.Name)],
             from => VerifyReplicationAsync(from, [.. nodes.Where(node => node != from)], cancellationToken));
-        return string.Join("; ", Details.Where(change => nodes.Contains(change.Node)).Select(Describe).Distinct().DefaultIfEmpty("loaded"));
+        var changes = Details.Where(change => nodes.Contains(change.Node)).Select(Describe).Distinct();
+        return string.Join("; ", changes.DefaultIfEmpty(OperationSummary.NoChange));
 
         // This text goes into the history, which callers with read-only access can see. It must not quote a rule or a map.
         static string Describe(SettingChange change)
