@@ -96,6 +96,14 @@ Describe 'Monitoring' -Tag Cluster -Skip:$noPromtool {
 
     It 'has data for every panel of the dashboard' {
         $queries = (Get-Content "$Repository/packaging/monitoring/dashboard.json" | ConvertFrom-Json).panels.targets.expr
+
+        # The playground has no backups, second site, address or failing client. The reference, which is generated, must have their metrics.
+        $reference = Get-Content -Raw "$Repository/docs/reference/metrics.md"
+        $optional = [regex]::Matches("$queries", 'pgcluster_(backup|site|address|virtual|clients_failing)\w+').Value | Sort-Object -Unique
+        foreach ($metric in $optional) {
+            $reference | Should -Match "``$metric``"
+            $samples += "$metric{cluster=`"$name`"} 1"
+        }
         Assert-Query @{} ($queries.Replace('$cluster', $name) | ForEach-Object { "group($_)" })
     }
 
