@@ -18,9 +18,9 @@
 #>
 [CmdletBinding()]
 param(
-    # Build: everything. Test: the unit tests and a tour of a cluster. Demo: a cluster, and a failover under writers. Install: the module for this user. Pack: the packages. Clean: removes what was built.
+    # Build: everything. Test: the unit tests and a tour of a cluster. Demo: a cluster, and a failover under writers. Install: the module for this user. Pack: the packages. Release: all files of a release. Clean: removes what was built.
     [Parameter(Position = 0)]
-    [ValidateSet('Build', 'Test', 'Demo', 'Install', 'Pack', 'Clean')]
+    [ValidateSet('Build', 'Test', 'Demo', 'Install', 'Pack', 'Release', 'Clean')]
     [string] $Task = 'Build',
 
     # Demo ends with one JSON object on standard output; everything else goes to standard error.

@@ -24,6 +24,7 @@ usage: ./build.sh TASK
   install         Install the PowerShell module for the current user, or for all users with --scope all.
   agent           Compile the native agent into artifacts/native.
   pack            Build the packages in artifacts/packages.
+  release         Build all files of a release in artifacts/release, for amd64 and arm64.
   clean           Remove all build output.
 
 In PowerShell, run ./build.ps1 TASK.
@@ -86,6 +87,16 @@ missing_for_grpc() {
 missing_for_native() {
     have gcc || have clang || printf 'gcc\n'
     [ -e /usr/include/zlib.h ] || printf 'zlib1g-dev\n'
+}
+
+# A release has packages for the other architecture too, and for rpm.
+missing_for_release() {
+    have rpmbuild || printf 'rpm\n'
+    if [ "$(uname -m)" = aarch64 ]; then
+        uninstalled gcc-x86-64-linux-gnu libc6-dev-amd64-cross
+    else
+        uninstalled gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+    fi
 }
 
 # Only the tests on hosts of their own, as with Pacemaker, want these, and only root can make such hosts; without them they name themselves as not run.
@@ -316,7 +327,7 @@ export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=200
 
 # A word too many is said before anything is installed.
 case "$*" in
-    demo | 'demo --json' | build | agent | pack | install | 'install --scope '* | clean | test | 'test --changed' | 'test '[!-]* | 'test --servers '*) ;;
+    demo | 'demo --json' | build | agent | pack | release | install | 'install --scope '* | clean | test | 'test --changed' | 'test '[!-]* | 'test --servers '*) ;;
     'test --all' | 'test --all '* | 'test --soak' | 'test --soak '* | 'test --quick' | 'test --quick '*) ;;
     '' | help | -h | --help)
         usage
@@ -338,6 +349,11 @@ case $task in
         need_dotnet
         # shellcheck disable=SC2046 # one word a package
         install_optional 'the native agent' $(missing_for_native)
+        ;;
+    release)
+        need_dotnet
+        # shellcheck disable=SC2046 # one word a package
+        install_optional 'the release' $(missing_for_native) $(missing_for_release)
         ;;
     test | demo)
         need_dotnet

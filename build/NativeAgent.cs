@@ -9,11 +9,14 @@ namespace PgCluster.Build;
 /// The agent as one native file, which needs no .NET where it runs. Compiling it takes several minutes, so it is kept in artifacts/native
 /// and made anew only when something that goes into it has changed.
 /// </summary>
-sealed class NativeAgent(Repository repository, TextWriter log)
+/// <param name="foreign">Another architecture than that of this machine, to cross-compile for; null for this machine.</param>
+sealed class NativeAgent(Repository repository, TextWriter log, HostArchitecture? foreign = null)
 {
     const string Project = "src/PgCluster.Agent/PgCluster.Agent.csproj";
 
-    string Program => repository.Path("artifacts", "native", "pgcluster");
+    string Folder => repository.Path("artifacts", foreign is null ? "native" : $"native-{foreign.Debian}");
+
+    string Program => Path.Combine(Folder, "pgcluster");
 
     string StateFile => Program + ".state";
 
@@ -57,12 +60,18 @@ sealed class NativeAgent(Repository repository, TextWriter log)
             return "the agent can be compiled on Linux only";
         }
 
-        if (new[] { "clang", "gcc" }.FirstOrDefault(Tool.IsInstalled) is not { } compiler)
+        string[] compilers = foreign is null ? ["clang", "gcc"] : [foreign.ToolPrefix + "gcc"];
+        if (compilers.FirstOrDefault(Tool.IsInstalled) is not { } compiler)
         {
-            return "linking it requires clang or gcc, and neither is installed";
+            return $"linking it requires {string.Join(" or ", compilers)}, which is not installed";
         }
 
         string[] options = ["-r", RuntimeIdentifier, "-p:NativeAgent=true", .. Tool.WithoutAnalyzers];
+        if (foreign is not null)
+        {
+            options = [.. options, $"-p:ObjCopyName={foreign.ToolPrefix}objcopy"];
+        }
+
         try
         {
             await Tool.DotnetAsync(["restore", repository.Path(Project), .. options], log, cancellationToken);
@@ -72,8 +81,8 @@ sealed class NativeAgent(Repository repository, TextWriter log)
             return "the NuGet packages of the Native AOT compiler could not be restored";
         }
 
-        log.WriteLine("compiling the native pgcluster");
-        var made = repository.Path("artifacts", "native", "new");
+        log.WriteLine(foreign is null ? "compiling the native pgcluster" : $"compiling the native pgcluster for {foreign.Debian}");
+        var made = Path.Combine(Folder, "new");
         await Tool.DotnetAsync(
             [
                 "publish", repository.Path(Project), "-c", Repository.Configuration, "--no-restore", "-o", made, .. options,
@@ -88,7 +97,9 @@ sealed class NativeAgent(Repository repository, TextWriter log)
         return null;
     }
 
-    static string RuntimeIdentifier =>
+    string RuntimeIdentifier => foreign is null ? OwnRuntimeIdentifier : $"linux-{foreign.Dotnet}";
+
+    static string OwnRuntimeIdentifier =>
         (RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal) ? "linux-musl-" : "linux-")
         + RuntimeInformation.OSArchitecture.ToString().ToLowerInvariant();
 

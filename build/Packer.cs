@@ -31,11 +31,22 @@ sealed partial class Packer(Repository repository, TextWriter log)
         {
             log.WriteLine("skipping the Debian package: it requires the native agent");
         }
-        else if (await new DebianPackage(repository, log).BuildAsync(agent, cancellationToken) is { } package)
+        else if (!Tool.IsInstalled(DebianPackage.Builder))
         {
-            var folder = Directory.CreateDirectory(Path.Combine(repository.PackedModule, "bin", "packages"));
-            File.Copy(package, Path.Combine(folder.FullName, Path.GetFileName(package)), overwrite: true);
+            log.WriteLine($"no Debian package: {DebianPackage.Builder} is not installed");
         }
+        else
+        {
+            var files = new AgentFiles(HostArchitecture.OfThisMachine, agent, agent);
+            Include(await new DebianPackage(repository, log).BuildAsync(files, repository.Packages, cancellationToken));
+        }
+    }
+
+    /// <summary>Copies a Debian package into the packed module.</summary>
+    public void Include(string package)
+    {
+        var folder = Directory.CreateDirectory(Path.Combine(repository.PackedModule, "bin", "packages"));
+        File.Copy(package, Path.Combine(folder.FullName, Path.GetFileName(package)), overwrite: true);
     }
 
     /// <summary>The first half of <see cref="PackAsync"/>: all but the agent.</summary>

@@ -35,6 +35,12 @@ try
             log.WriteLine($"packed {ModulePackage.Write(await PackForUsersAsync(), repository.Packages)}");
             log.WriteLine($"packed the .NET libraries in {await LibraryPackages.WriteAsync(repository, log, cancelled.Token)}");
             return 0;
+        case "release" when words.Count == 0:
+            var release = new Release(repository, log);
+            await release.VerifyAsync(cancelled.Token);
+            await BuildAsync("build/Module.slnf", Tool.WithoutAnalyzers);
+            log.WriteLine($"the release is in {await release.WriteAsync(cancelled.Token)}");
+            return 0;
         case "install" when words is [] or ["--scope", _]:
             log.WriteLine($"installed {Installer.Install(await PackForUsersAsync(), words.ElementAtOrDefault(1) ?? "user")}");
             return 0;

@@ -18,7 +18,7 @@ static class TestNeeds
         ["tests/Integration/MajorUpgrade", "tests/Integration/Backups/UpgradedBackups", "tests/Pester/MajorUpgrade"];
 
     static readonly string[] WithNextVersionInSoak =
-        [$"{Hosts}/Sites", $"{Hosts}/Together", $"{Hosts}/Patroni", $"{Hosts}/Company"];
+        [$"{Hosts}/Sites", $"{Hosts}/Together", $"{Hosts}/Patroni", $"{Hosts}/Company", $"{Hosts}/Release", $"{Hosts}/Version19"];
 
     static readonly string[] WithDebianPackage = [Hosts, "tests/Pester/Packaging", TestDirectories.Bench];
 

@@ -22,7 +22,8 @@ internal sealed class PackageFile(string path)
         Release(version)?.ToString() == typeof(PackageFile).Assembly.GetName().Version!.ToString(3);
 
     /// <summary>The remedy for a workstation that has no package for an architecture.</summary>
-    public static string HowToBuild(string architecture) => $"run ./build.sh pack on {architecture}, and pass the .deb file with -Package";
+    public static string HowToBuild(string architecture) =>
+        $"install the module of a release, which has amd64 and arm64; or build a .deb on {architecture}, and pass it with -Package";
 
     public bool IsOlderThan(string? version) => Release(Version) < Release(version);
 
