@@ -74,7 +74,7 @@ $seen.WithBackups = Get-Problem
 Start-Sleep -Seconds 1
 $before = Get-Date -Format 'HH:mm:ss.fff'
 psql -Xc 'DROP TABLE orders' $uri
-$seen.Restore = . Invoke-Page (Get-Content -Raw "$Repository/docs/how-to/restore.md").Replace('14:03', $before)
+$seen.Restore = . Invoke-Page (Get-Content -Raw "$Repository/docs/how-to/restore.md").Replace('15:53', $before)
 Wait-Healthy
 $seen.Rows = psql -XAtc 'SELECT count(*) FROM orders' $uri
 $seen.Left = @('pg01', 'pg02', 'pg03' | ForEach-Object { ssh $_ ls /var/lib/postgresql }) -match 'restore'
