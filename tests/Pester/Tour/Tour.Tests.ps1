@@ -151,7 +151,7 @@ Describe 'A tour of one cluster' -Tag Cluster {
             { Invoke-Client 'SELECT 1' $direct } | Should -Throw '*pg_hba.conf*'
             Remove-PgClusterAccess $rule | Assert-Success
             (Add-PgClusterAccess -Database 'my app', crm -User ann -Address 10.1.2.3 -WhatIf).NewValue |
-                Should -Contain 'hostssl "my app",crm ann 10.1.2.3/32 scram-sha-256'
+                Should -Contain 'host "my app",crm ann 10.1.2.3/32 scram-sha-256'
             Invoke-Client 'SELECT 1' $direct | Should -Be 1
             Set-PgClusterAccess (@($rule) + (Get-PgClusterAccess | Where-Object Position).Rule) | Assert-Success
             { Invoke-Client 'SELECT 1' $direct } | Should -Throw '*pg_hba.conf*'

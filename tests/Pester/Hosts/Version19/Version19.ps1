@@ -51,11 +51,12 @@ Wait-Healthy
 $seen.RowsAfterRestore = Get-RowCount
 $null = Complete-PgClusterRestore
 
+# The workstation's pg_dump is too old to copy the schema.
 Invoke-AsPostgres 'DROP TABLE writes; ALTER TABLE orders ADD PRIMARY KEY (id)'
-Invoke-AsPostgres 'CREATE DATABASE moved'
+Invoke-AsPostgres "CREATE DATABASE moved;`n\c moved`nCREATE TABLE orders (id int PRIMARY KEY)"
 $options = "sslmode=verify-full&sslrootcert=$PWD/shop/tls/ca.pem&passfile=$PWD/shop/pgpass"
 $old, $new = 'shop', 'moved' | ForEach-Object { "postgresql://postgres@$(Get-Address (Get-PgCluster).Primary)/${_}?$options" }
-$null = New-PgSwitchover $old $new -CopySchema -Stop ReadOnly
+$null = New-PgSwitchover $old $new -Stop ReadOnly
 $seen.Move = "$((Start-PgSwitchover $old $new -Wait).Outcome)"
 $seen.RowsAfterMove = Invoke-AsPostgres "\c moved`nSELECT count(*) FROM orders"
 $seen.Problems = @(Get-Problem)
