@@ -218,6 +218,14 @@ public static class ErrorTable
     {
         record.ErrorDetails?.RecommendedAction = record.ErrorDetails.RecommendedAction.Replace(
             "<cmdlet>", cmdlet.MyInvocation.MyCommand.Name, StringComparison.Ordinal);
+
+        // PowerShell prints the recommended action below the message. A script logs only "$_", which must therefore keep the remedy.
+        var isTypedCommand = string.IsNullOrEmpty(cmdlet.MyInvocation.ScriptName);
+        if (isTypedCommand && record.ErrorDetails is { } details)
+        {
+            record.ErrorDetails = WithoutRepeatedRemedy(details);
+        }
+
         return record;
     }
 
@@ -228,16 +236,16 @@ public static class ErrorTable
     private static ErrorRecord Record(ErrorEntry entry, Exception exception, object? target, string? remedy = null) =>
         new(exception, entry.Id, entry.Category, target)
         {
-            ErrorDetails = new ErrorDetails(WithoutRemedy(exception.Message, remedy))
+            ErrorDetails = new ErrorDetails(exception.Message)
             {
                 RecommendedAction = string.IsNullOrEmpty(remedy) ? entry.RecommendedAction : VisibleText.Of(remedy)
             },
         };
 
-    /// <summary>PowerShell prints the recommended action below the message, which must therefore not repeat it.</summary>
-    private static string WithoutRemedy(string message, string? remedy)
+    private static ErrorDetails WithoutRepeatedRemedy(ErrorDetails details)
     {
-        var at = string.IsNullOrEmpty(remedy) ? -1 : message.IndexOf($" -- {remedy}", StringComparison.Ordinal);
-        return at < 0 ? message : message.Remove(at, $" -- {remedy}".Length);
+        var repeated = $" -- {details.RecommendedAction}";
+        var at = details.Message.IndexOf(repeated, StringComparison.Ordinal);
+        return at < 0 ? details : new(details.Message.Remove(at, repeated.Length)) { RecommendedAction = details.RecommendedAction };
     }
 }

@@ -66,16 +66,11 @@ function Wait-Until {
     }
 }
 
-# Returns the error that a script throws, and fails if it throws none. As text, it is the exception's message, which has the remedy too.
+# Returns the error that a script throws. Fails if it throws none.
 function Get-ErrorOf {
     param([Parameter(Mandatory)] [scriptblock] $Script)
 
-    try {
-        & $Script > $null
-    }
-    catch {
-        return $_ | Add-Member ScriptMethod ToString { $this.Exception.Message } -Force -PassThru
-    }
+    try { & $Script > $null } catch { return $_ }
     throw 'it did not fail'
 }
 

@@ -79,8 +79,10 @@ Describe 'A tour of one cluster' -Tag Cluster {
 
     It 'runs a planned failover without a client error, and records it' {
         Test-PgFailover pg02 | Should -BeTrue
-        $refusal = (Get-ErrorOf { Invoke-PgFailover pg09 }).ErrorDetails
-        $refusal.Message | Should -Not -Match ([regex]::Escape($refusal.RecommendedAction))
+        $typed = Get-ErrorOf ([scriptblock]::Create('Invoke-PgFailover pg09'))
+        $remedy = [regex]::Escape($typed.ErrorDetails.RecommendedAction)
+        "$typed" | Should -Not -Match $remedy
+        "$(Get-ErrorOf { Invoke-PgFailover pg09 })" | Should -Match $remedy
         Use-Writer { Invoke-PgFailover -To pg02 -Reason 'kernel update' | Assert-Success }
         Invoke-Client 'SELECT inet_server_port()' | Should -Be (Get-PgClusterNode pg02).Port
         $report = Get-PgClusterHistory | Where-Object Why -EQ 'kernel update'
