@@ -16,7 +16,7 @@ Describe 'A cluster from a prepared file' -Tag Cluster, Soak -Skip:(-not (Test-B
     }
 
     It 'accepts the file of the guide' {
-        $seen.Guide | Should -Be ''
+        $seen.Guide | Should -Not -BeNullOrEmpty
     }
 
     It 'has the declared ports, locale and directories' {

@@ -83,7 +83,7 @@ $seen.Refusals = @(
 $page = Get-Content -Raw "$Repository/docs/how-to/prepared-file.md"
 Set-Content shop.toml ([regex]::Match($page, '(?ms)^```toml\n(.*?)^```').Groups[1].Value)
 $firstCommand = [regex]::Match($page, '(?m)^```powershell\n(.*)').Groups[1].Value
-$seen.Guide = "$(Get-ErrorOf ([scriptblock]::Create("$firstCommand -WhatIf")))"
+$seen.Guide = @(& ([scriptblock]::Create("$firstCommand -WhatIf"))).Name
 $seen.Touched = @('pg01', 'pg02', 'pg03' | ForEach-Object { ssh $_ 'ls -d /etc/pgcluster /srv/data/shop 2>/dev/null || true' })
 
 Write-PreparedFile
