@@ -27,24 +27,16 @@ internal static class CertificateFiles
         return expiry with { Problem = FindFaultOfExternal(config, host, now) ?? mismatch };
     }
 
-    /// <summary>Why an application or a pooler would reject this host's external certificate; null if both accept it.</summary>
-    /// <param name="host">The name of its node or pooler.</param>
-    public static string? FindFaultOfExternal(ClusterConfig config, string host, DateTimeOffset now)
+    private static string? FindFaultOfExternal(ClusterConfig config, string host, DateTimeOffset now)
     {
         var files = config.Certificate;
-        List<string> names = [.. files.NamesOf(host)];
-        if (config.NeedsCertifiedAddress && config.Nodes.FirstOrDefault(node => node.Name == host) is { } self)
-        {
-            names.Add(self.Host);
-        }
-
         try
         {
             var certificate = new ExternalCertificate(ConfiguredFile.ReadAllText(files.CertFile), ConfiguredFile.ReadAllText(files.CaFile))
             {
                 Key = ConfiguredFile.ReadAllText(files.KeyFile),
             };
-            return certificate.FindFault(names, now);
+            return AcceptedCertificate.FindFault(config, host, certificate, now);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -3,7 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Adapters.Certificates;
 
 /// <summary>
-/// Reloads PostgreSQL or PgBouncer when another tool has renewed the external certificate on this host. A reload keeps all connections.
+/// Accepts an external certificate that another tool has renewed on this host, and reloads PostgreSQL or PgBouncer. A reload keeps all
+/// connections.
 /// </summary>
 /// <param name="host">The name of this host's node, or of its pooler if it has no node.</param>
 /// <param name="program">The program's name.</param>
@@ -25,13 +26,30 @@ internal sealed partial class CertificateRenewal(
         {
             await Task.Delay(time.AlignToTick(Interval), time, cancellationToken);
 
-            // The result is null while only one of the two files has been replaced.
+            // The certificate is read first, so that the accepted copy is at least as new when the program reloads.
             var wanted = CertificateFiles.ThumbprintOfExternal(config);
+            if (!TryAccept())
+            {
+                continue;
+            }
+
             if (wanted is not null && wanted != handled && await TryApplyAsync(wanted, reload, cancellationToken))
             {
                 handled = wanted;
             }
         }
+    }
+
+    private bool TryAccept()
+    {
+        var fault = AcceptedCertificate.Refresh(config, host, config.Certificate.AcceptedFile, time.GetUtcNow());
+        if (fault is not null && fault != _loggedFault)
+        {
+            LogNotReloaded(logger, program, fault);
+        }
+
+        _loggedFault = fault;
+        return fault is null;
     }
 
     private async Task<bool> TryApplyAsync(string wanted, Func<CancellationToken, Task> reload, CancellationToken cancellationToken)
@@ -45,18 +63,6 @@ internal sealed partial class CertificateRenewal(
         if (served.Thumbprint == wanted)
         {
             return true;
-        }
-
-        // The poolers, the standbys and the applications would reject new connections.
-        if (CertificateFiles.FindFaultOfExternal(config, host, time.GetUtcNow()) is { } fault)
-        {
-            if (fault != _loggedFault)
-            {
-                LogNotReloaded(logger, program, fault);
-                _loggedFault = fault;
-            }
-
-            return false;
         }
 
         using var limit = new TimeLimit(Interval, time, cancellationToken);

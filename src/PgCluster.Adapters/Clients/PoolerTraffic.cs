@@ -192,8 +192,11 @@ internal sealed partial class PoolerTraffic(ClusterConfig config, PoolerConfig p
         return presentsOwn && pooler.Host == pooler.Keeper.Host ? config.Tls.CaFile : "";
     }
 
-    private bool PresentsExternal(PoolerSetup setup) =>
-        config.Certificate.IsExternal && setup.Setting("client_tls_cert_file") == config.Certificate.CertFile;
+    private bool PresentsExternal(PoolerSetup setup)
+    {
+        var file = setup.Setting("client_tls_cert_file");
+        return config.Certificate.IsExternal && (file == config.Certificate.AcceptedFile || file == config.Certificate.CertFile);
+    }
 
     [GeneratedRegex(@"^\S+ \S+ \S+ \[\d+\] WARNING C-\w+: (?<database>[^/]{0,63})/(?<role>.{0,128}?)@[^\s@]+ pooler error: (?<message>.*)")]
     private static partial Regex ErrorLine();

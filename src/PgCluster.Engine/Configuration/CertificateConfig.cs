@@ -9,6 +9,9 @@ namespace PgCluster.Engine.Configuration;
 /// </summary>
 internal sealed record CertificateConfig
 {
+    /// <summary>The directory of <see cref="AcceptedFile"/>, which belongs to the daemons' user.</summary>
+    public const string AcceptedFolder = "/var/lib/pgcluster-certificate";
+
     public string CertFile { get; init; } = "";
 
     public string KeyFile { get; init; } = "";
@@ -25,6 +28,12 @@ internal sealed record CertificateConfig
     public bool VerifyAddress { get; init; } = true;
 
     public bool IsExternal => CertFile.Length > 0;
+
+    /// <summary>
+    /// The verified copy of the certificate and its key, which the servers and poolers read. It is named after <see cref="CertFile"/>, so
+    /// that daemons with the old and the new configuration never write the same copy from different files.
+    /// </summary>
+    public string AcceptedFile => $"{AcceptedFolder}/{CertFile.TrimStart('/').Replace('/', '-')}";
 
     private static NamesKind DnsNames => new(
         "DNS names", "distinct DNS names with a domain, such as [\"db.example.com\"], or an empty array", IsQualifiedName);

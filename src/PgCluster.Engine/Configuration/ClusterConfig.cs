@@ -68,7 +68,7 @@ internal sealed record ClusterConfig
 
     /// <summary>The files of the certificate that the servers and poolers present, and the CA with which applications verify it.</summary>
     internal (string CertFile, string KeyFile, string CaFile) Presented => Certificate.IsExternal
-        ? (Certificate.CertFile, Certificate.KeyFile, Certificate.CaFile)
+        ? (Certificate.AcceptedFile, Certificate.AcceptedFile, Certificate.CaFile)
         : (Tls.CertFile, Tls.KeyFile, Tls.CaFile);
 
     /// <summary>The CA with which the cluster's own programs verify a server; empty if they do not.</summary>

@@ -24,6 +24,9 @@ internal sealed record HostRoles(ClusterConfig Config, string Name)
     /// <summary>The DNS names under which applications reach this host.</summary>
     public IReadOnlyList<string> DnsNames => Kind == HostKind.Witness ? [] : Config.Certificate.NamesOf(Name);
 
+    /// <summary>True if the host's server or pooler presents a certificate of another CA.</summary>
+    public bool PresentsExternal => Config.Certificate.IsExternal && Kind != HostKind.Witness;
+
     public HostKind Kind
     {
         get

@@ -28,6 +28,7 @@ internal sealed class HostConfiguration(HostPlan plan)
         }
 
         PlanFiles();
+        new CertificateCopy(plan).Plan();
 
         // The template is replaced before the configuration file. The old template is recognized as generated only by comparison with the
         // old configuration, which a repeated run would otherwise no longer have.

@@ -129,6 +129,45 @@ public sealed class ExternalCertificateTests
         Assert.StartsWith("its issuer", new ExternalCertificate(Pem(Leaf), Pem(Root)) { MayHaveExpired = true }.FindFault([], later));
     }
 
+    [Fact]
+    public void Only_a_valid_renewal_replaces_the_copy_that_the_servers_read()
+    {
+        var folder = Directory.CreateTempSubdirectory().FullName;
+        var files = new CertificateConfig { CertFile = folder + "/shop.pem", KeyFile = folder + "/shop.key", CaFile = folder + "/ca.pem" };
+        var config = Documents.Of(3).Config with { Certificate = files with { Domain = "db.example.com", VerifyAddress = false } };
+        var copy = folder + "/accepted.pem";
+        using var renewed = Issue("renewed", Root, Wildcard());
+        using var unnamed = Issue("unnamed", Root);
+        try
+        {
+            File.WriteAllText(files.CaFile, Pem(Root));
+            Assert.Null(Offer(Pem(Leaf, Intermediate).ReplaceLineEndings("\r\n"), KeyOf(Leaf)));
+            var first = File.ReadAllText(copy);
+            Assert.Equal(Pem(Leaf, Intermediate) + KeyOf(Leaf) + "\n", first);
+
+            Assert.Contains("does not belong", Offer(Pem(renewed), KeyOf(Leaf)));
+            Assert.StartsWith("its issuer", Offer(Pem(Leaf), KeyOf(Leaf)));
+            Assert.StartsWith("it is not valid for", Offer(Pem(unnamed), KeyOf(unnamed)));
+            Assert.Contains("has no certificate", Offer("", ""));
+            Assert.Equal(first, File.ReadAllText(copy));
+
+            // Some tools keep the key and the certificate in one file.
+            Assert.Null(Offer(KeyOf(renewed) + "\n" + Pem(renewed), KeyOf(renewed) + "\n" + Pem(renewed)));
+            Assert.Equal(Pem(renewed) + KeyOf(renewed) + "\n", File.ReadAllText(copy));
+        }
+        finally
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+
+        string? Offer(string chain, string key)
+        {
+            File.WriteAllText(files.CertFile, chain);
+            File.WriteAllText(files.KeyFile, key);
+            return AcceptedCertificate.Refresh(config, "pg01", copy, Issued.AddDays(1));
+        }
+    }
+
     private static string? FindFault(ExternalCertificate certificate) => certificate.FindFault(["pg01.db.example.com"], Issued.AddDays(1));
 
     private static string Pem(params X509Certificate2[] chain) => string.Concat(chain.Select(one => one.ExportCertificatePem() + "\n"));

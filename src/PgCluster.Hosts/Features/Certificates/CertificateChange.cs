@@ -17,12 +17,10 @@ internal sealed class CertificateChange(ClusterFolder folder, HostFleet fleet)
     private ClusterConfig Config => folder.Config;
 
     /// <summary>True if a running server does not present the external certificate yet.</summary>
-    public bool BeginsExternal => Config.Certificate.IsExternal
-        && Servers.Any(host => host.Survey.ServerCertificateFile != folder.OnHosts(Config.Certificate.CertFile));
+    public bool BeginsExternal => Config.Certificate.IsExternal && Servers.Any(host => host.Survey.ServerCertificateFile != AcceptedFile);
 
     /// <summary>True if a running server still presents an external certificate that the directory no longer declares.</summary>
-    public bool EndsExternal => !Config.Certificate.IsExternal
-        && Servers.Any(host => PresentOn(host) is { IsExternal: true } present && host.Survey.ServerCertificateFile == present.CertFile);
+    public bool EndsExternal => !Config.Certificate.IsExternal && Servers.Any(PresentsExternal);
 
     /// <summary>True if a host has an external certificate, and does not trust every CA of the declared one yet.</summary>
     public bool ReplacesExternal => Config.Certificate.IsExternal && fleet.Hosts.Exists(HasOtherExternal);
@@ -36,16 +34,19 @@ internal sealed class CertificateChange(ClusterFolder folder, HostFleet fleet)
     {
         get
         {
-            var (certificate, key, _) = Config.Presented;
+            var certificate = Config.Certificate.IsExternal ? AcceptedFile : folder.OnHosts(Config.Tls.CertFile);
+            var key = Config.Certificate.IsExternal ? AcceptedFile : folder.OnHosts(Config.Tls.KeyFile);
             var isDeclared = Config.Certificate.IsExternal || Config.Postgres.CaFile.Length > 0;
             return new()
             {
                 ["ssl"] = isDeclared ? "on" : null,
-                ["ssl_cert_file"] = isDeclared ? folder.OnHosts(certificate) : null,
-                ["ssl_key_file"] = isDeclared ? folder.OnHosts(key) : null,
+                ["ssl_cert_file"] = isDeclared ? certificate : null,
+                ["ssl_key_file"] = isDeclared ? key : null,
             };
         }
     }
+
+    private string AcceptedFile => (Config.Certificate with { CertFile = folder.OnHosts(Config.Certificate.CertFile) }).AcceptedFile;
 
     private IEnumerable<ManagedHost> Servers => fleet.Nodes.Where(host => host.Survey.Servers.Count > 0);
 
@@ -90,6 +91,9 @@ internal sealed class CertificateChange(ClusterFolder folder, HostFleet fleet)
     }
 
     private static CertificateConfig? PresentOn(ManagedHost host) => HostRoles.Parse(host.Survey.ConfigText, host.Name)?.Config.Certificate;
+
+    private static bool PresentsExternal(ManagedHost host) =>
+        PresentOn(host) is { IsExternal: true } present && host.Survey.ServerCertificateFile == present.AcceptedFile;
 
     private bool HasOtherExternal(ManagedHost host)
     {

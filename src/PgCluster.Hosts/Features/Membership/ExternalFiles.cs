@@ -7,7 +7,8 @@ internal static class ExternalFiles
     public static IEnumerable<string> NeededLike(HostSurvey model, ClusterFolder folder)
     {
         var server = model.Servers[0];
-        string?[] copied = [HostTexts.Folder, server.DataDirectory, Path.GetDirectoryName(server.SeparateConfigFile)?.Replace('\\', '/')];
+        var settingsFolder = Path.GetDirectoryName(server.SeparateConfigFile)?.Replace('\\', '/');
+        string?[] copied = [HostTexts.Folder, CertificateConfig.AcceptedFolder, server.DataDirectory, settingsFolder];
         List<string> files = [.. model.ServerFiles];
         if (folder.Config.Agent.Callback is [['/', ..] program, ..])
         {

@@ -170,7 +170,7 @@ internal sealed class HostCleanup(HostPlan plan)
         }
 
         Delete([.. plan.UnitFiles.Select(file => file.Path), .. HostPlatform.Current.OwnFiles, LoadedFiles.Folder]);
-        Delete(SiteFiles.Folder);
+        Delete(SiteFiles.Folder, CertificateConfig.AcceptedFolder);
 
         if (plan.Order.KeepsSecrets && plan.Before?.Node is { } kept)
         {

@@ -33,6 +33,7 @@ internal sealed class HostSetup(HostRoles host, bool followsLogins, string actor
             plan.Checks.Add(HostValidation.Files(
                 plan,
                 [etcd.CaFile, etcd.CertFile, etcd.KeyFile, tls.CaFile, tls.CertFile, tls.KeyFile, host.Config.Postgres.PasswordFile]));
+            new CertificateCopy(plan).Plan();
             await new HostServices(plan) { LeavesEtcd = foreign is not null }.PlanAsync(cancellationToken);
         }
 

@@ -29,13 +29,19 @@ Describe 'A cluster among the services of a company' -Tag Cluster, Soak -Skip:(-
         $seen.AtLast -match ' Failed: |^CertificateExpiry' | Should -BeNullOrEmpty
     }
 
+    It 'keeps its certificate when another tool installs a wrong one, and reports that' {
+        $seen.KeptCertificate | Should -BeTrue
+        $seen.WhileWrong -match '^ApplicationCertificate Failed: .*not valid for' | Should -HaveCount 3
+    }
+
     It 'admits neither a wrong password of the directory nor a certificate of the company at an agent' {
         $seen.WrongPassword | Should -Match 'LDAP authentication failed'
         $seen.ReachesAgent | Should -BeFalse
     }
 
     It 'gives the clients of HAProxy no error in the task <_>' -ForEach @(
-        'Renewal', 'Failover', 'Replacement', 'OnNewHost', 'Credentials', 'Upgrade', 'OwnCertificate', 'ExternalAgain', 'WithoutAddresses'
+        'Renewal', 'WrongRenewal', 'Failover', 'Replacement', 'OnNewHost', 'Credentials', 'Upgrade', 'OwnCertificate', 'ExternalAgain'
+        'WithoutAddresses'
     ) {
         $seen.$_.Clients.Errors | Should -BeNullOrEmpty
         $seen.$_.Clients.Lost | Should -Be 0

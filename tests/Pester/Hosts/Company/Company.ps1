@@ -104,7 +104,21 @@ Measure-Company Renewal {
     $serial = openssl x509 -noout -serial -in leaf.pem
     Wait-Until { @(Get-ServedSerial | Where-Object { $_ -eq $serial }).Count -eq 2 } 'the daemons of pg01 to load the new file'
 }
-$null = Update-PgCluster -FromFile shop.toml
+
+# Another tool installs a certificate without the names on every host, and the programs reload for another reason.
+Measure-Company WrongRenewal {
+    $served = Get-ServedSerial
+    New-CompanyCertificate -Days 365 -For DNS:other.example.com
+    foreach ($name in $hosts) {
+        'shop.key', 'shop.pem' | ForEach-Object { Get-Content "company/$_" | ssh $name "cat >/etc/pgcluster/company/$_" }
+    }
+    Wait-Until { ssh pg01 'journalctl -u pgcluster-supervise | grep "Could not reload.*not valid for" || true' } 'the agent to reject it'
+    $null = Invoke-OnHost $hosts 'kill -HUP $(head -1 /srv/data/postmaster.pid) && systemctl reload pgbouncer'
+    $seen.WhileWrong = @(Get-Problem)
+    $seen.KeptCertificate = "$(Get-ServedSerial)" -eq "$served"
+    New-CompanyCertificate -Days 365
+    Update-PgCluster -FromFile shop.toml
+}
 
 Measure-Company Failover { Invoke-PgFailover pg02 }
 Measure-Company PowerCut { bed wipe pg02 } -Until {

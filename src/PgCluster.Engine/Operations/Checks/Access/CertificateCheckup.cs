@@ -59,7 +59,7 @@ internal static class CertificateCheckup
         if (file is { Option: External, Problem.Length: > 0 })
         {
             return new(
-                "ApplicationCertificate", CheckStatus.Failed, $"applications cannot verify {host} with {External}: {file.Problem}",
+                "ApplicationCertificate", CheckStatus.Failed, $"{host} cannot serve applications with {External}: {file.Problem}",
                 "correct the files of [certificate], or the ssl_cert_file or template that names another, and run Update-PgCluster")
             {
                 Node = host,
