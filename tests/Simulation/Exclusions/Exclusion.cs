@@ -15,20 +15,19 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion UnenforcedStandbyLease { get; } = new(
         "unenforced standby lease",
-        Sentence: "The software watchdog is not frozen when a standby lease expires. Otherwise the agent stops the primary before the "
-            + "leader lease expires.",
+        Sentence: "The software watchdog is not frozen when a standby lease expires.",
         End: "The watchdog continues, or its deadline for the leader lease has passed.",
         Bug: "agent-relies-on-its-watchdog");
 
     public static Exclusion DeclaredDown { get; } = new(
         "primary declared down",
-        Sentence: "A forced failover or a restore is then the operator's word that a primary that no node can reach is down",
+        Sentence: "Before a forced failover or a restore, you must make sure that an unreachable primary is really down.",
         End: "That postmaster exits, or its agent has reached etcd for 10 s.",
         Bug: "forced-failover-ignores-a-witness");
 
     public static Exclusion StartedBeforeItsLease { get; } = new(
         "primary started before its lease",
-        Sentence: "A primary that an operator starts meanwhile accepts writes before its agent has acquired the lease again.",
+        Sentence: "A primary that you start by hand accepts writes before its agent has acquired the lease again.",
         End: "A node acquires the lease, or 10 s have passed.",
         Bug: "old-primary-not-marked");
 
@@ -48,8 +47,8 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
     // Lost commits.
     public static Exclusion CommitsOfAnUnfencedPrimary { get; } = new(
         "commits of an unfenced primary",
-        Sentence: "With synchronous replication, such a primary acknowledges no commit, unless a forced move has left it the standbys of "
-            + "its site, or the disk of a standby reverts to a time before its vote.",
+        Sentence: "That fails in two cases: a forced move to the other site leaves it the standbys of its own site, and a standby "
+            + "whose disk is restored to a time before the failover can return to it.",
         End: "The primary is no longer excused as a second writer.",
         Bug: "voter-does-not-detach");
 
@@ -80,14 +79,15 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion UnrecordedWal { get; } = new(
         "unrecorded WAL",
-        Sentence: "**A disk that loses only its last second of WAL**, while the other nodes of its site that have this WAL do not respond.",
+        Sentence: "**The primary's disk loses only its last second of WAL** in a crash, while the other nodes of its site that have "
+            + "this WAL do not respond.",
         End: "A node with that WAL has responded for 15 s, or the cluster is healthy.",
         Bug: "primary-starts-with-an-old-disk");
 
     public static Exclusion ForgottenFailover { get; } = new(
         "forgotten failover",
-        Sentence: "**A restore of etcd to a snapshot from before a failover**, if the old primary's agent has seen neither event and "
-            + "cannot reach any node on the new timeline.",
+        Sentence: "**etcd is restored from a snapshot that is older than a failover**, and the old primary's agent has missed both "
+            + "that failover and the restore. If it cannot reach any node on the new timeline",
         End: "That agent reaches such a node, or the cluster is healthy.",
         Bug: "restore-of-etcd-ignored");
 
@@ -107,8 +107,8 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
     // Downtime and progress.
     public static Exclusion NoNodeToSpare { get; } = new(
         "no node to spare",
-        Sentence: "The times do not apply while the nodes' configurations differ, or if a failover would leave no primary, or too few "
-            + "standbys for mode `protection` or `manual`.",
+        Sentence: "The times do not apply while the nodes' configurations differ, if no standby can be promoted, or if a failover "
+            + "would leave too few standbys for mode `protection` or `manual`.",
         End: "The primary moves to a site that can spare a node. Recovery after the faults is always checked.",
         Bug: "hung-primary-kept");
 
@@ -151,25 +151,27 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion EtcdBehindTheLink { get; } = new(
         "etcd behind the link",
-        Sentence: "Without a witness, a cut link stops the primary after a planned move, until etcd has followed it to its site.",
+        Sentence: "If the link is cut in between, the primary stops.",
         End: "The link returns.",
         Bug: "election-needs-the-link");
 
     public static Exclusion OperatorAfterLostState { get; } = new(
         "operator after lost state",
-        Sentence: "If a disk or etcd has lost data, the history can ask for a forced failover or for `Repair-PgClusterNode`.",
+        Sentence: "The agents may then need your help: `Get-PgClusterHistory` says whether to force a failover or to run "
+            + "`Repair-PgClusterNode`.",
         End: "The operator has done that. The cluster must then recover, unless no standby is left.",
         Bug: "timeline-used-twice");
 
     public static Exclusion SecondLossOfState { get; } = new(
         "second loss of state",
-        Sentence: "The guarantees cover one loss of data on a disk or in etcd at a time, and none during a major upgrade.",
+        Sentence: "They cover only one such loss at a time, none during a major upgrade",
         End: "The cluster is healthy.",
         Bug: "standby-with-an-old-disk-votes");
 
     public static Exclusion SharedAddress { get; } = new(
         "shared address",
-        Sentence: "Two hosts can have the virtual address until their agents reach each other, or for 10 s if one is frozen or dead.",
+        Sentence: "Two hosts can have the virtual address at once: during a partition until their agents reach each other, or for 10 s"
+            + " if an agent is frozen or dead.",
         End: "Both agents have run for 3 s, or the address has had 3 s to expire.",
         Bug: "replaced-holder-keeps-the-address");
 
