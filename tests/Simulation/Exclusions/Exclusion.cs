@@ -40,15 +40,15 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion ReplacedSite { get; } = new(
         "replaced site behind a cut link",
-        Sentence: "a site that runs on behind a cut link keeps writing after a forced move, until 10 s after the link has returned.",
+        Sentence: "If the old site is in fact still running, it keeps accepting writes until 10 s after the link has returned.",
         End: "The link has been back for 10 s.",
         Bug: "newer-etcd-ignored");
 
     // Lost commits.
     public static Exclusion CommitsOfAnUnfencedPrimary { get; } = new(
         "commits of an unfenced primary",
-        Sentence: "That fails in two cases: a forced move to the other site leaves it the standbys of its own site, and a standby "
-            + "whose disk is restored to a time before the failover can return to it.",
+        Sentence: "It can acknowledge commits only if it has a standby after all: one of its own site after a forced move to the other"
+            + " site, or one whose disk was restored to a time before the failover.",
         End: "The primary is no longer excused as a second writer.",
         Bug: "voter-does-not-detach");
 
@@ -60,14 +60,15 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion RequestedDiscard { get; } = new(
         "restore or rollback",
-        Sentence: "A restore discards the commits after its target, and the rollback of a major upgrade those of the new version.",
+        Sentence: "A restore discards the commits after its target, and the rollback of a major upgrade discards those since the "
+            + "upgrade.",
         End: "The first primary with the older data accepts writes.",
         Bug: "quorum-one-vote-too-small");
 
     public static Exclusion AsynchronousLoss { get; } = new(
         "asynchronous loss",
-        Sentence: "so the commits of one more `agent.probe_interval` can be lost as well. If the leader could not write to etcd, that time "
-            + "is up to `leader.ttl`.",
+        Sentence: "so the commits since that report can be lost as well. The report is at most `agent.probe_interval` old, or "
+            + "`leader.ttl` if the primary could not write to etcd.",
         End: "It covers failover.max_data_loss and that time, in each automatic failover.",
         Bug: "max-data-loss-ignored");
 
@@ -164,7 +165,7 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion SecondLossOfState { get; } = new(
         "second loss of state",
-        Sentence: "They cover only one such loss at a time, none during a major upgrade",
+        Sentence: "Two such losses at once, or one during a major upgrade, are not covered.",
         End: "The cluster is healthy.",
         Bug: "standby-with-an-old-disk-votes");
 
