@@ -3,10 +3,13 @@ using PgCluster.Client;
 namespace PgCluster.Cmdlets;
 
 /// <summary>
-/// The clusters that can be named without a path: the TOML files of the user's configuration folder and of the machine's.
+/// The clusters that can be named without a path: the TOML files and the cluster directories in the user's configuration folder and in
+/// the machine's.
 /// </summary>
 internal static class ClusterCatalog
 {
+    private static readonly EnumerationOptions Accessible = new() { IgnoreInaccessible = true };
+
     /// <summary>The user's folder, then the machine's.</summary>
     private static string[] Folders =>
     [
@@ -21,8 +24,7 @@ internal static class ClusterCatalog
         foreach (var folder in Folders.Where(Directory.Exists))
         {
             var hidden = known.Select(k => k.Name).ToHashSet(StringComparer.OrdinalIgnoreCase);
-            known.AddRange(Directory.EnumerateFiles(folder, "*.toml", new EnumerationOptions { IgnoreInaccessible = true })
-                .Order(StringComparer.Ordinal).Select(file => new KnownCluster(NameIn(file), file)).Where(k => !hidden.Contains(k.Name)));
+            known.AddRange(ReadFolder(folder).Where(k => !hidden.Contains(k.Name)));
         }
 
         return known;
@@ -36,7 +38,7 @@ internal static class ClusterCatalog
         + $"{(Read() is [_, ..] known ? $" (available: {string.Join(", ", known.Select(k => k.Name).Distinct())})" : "")}")
     {
         Target = name,
-        Remedy = $"specify the path of the cluster's configuration file, or copy that file into {Folders[0]}",
+        Remedy = $"specify the path of the cluster's configuration file, or put a link to its directory into {Folders[0]}",
     };
 
     /// <summary>Like <see cref="FileOf"/>, but returns null if there is none.</summary>
@@ -57,16 +59,40 @@ internal static class ClusterCatalog
         };
     }
 
-    private static string NameIn(string file)
+    /// <summary>The clusters of one folder. A file hides a directory with the same name, or of the same cluster.</summary>
+    private static List<KnownCluster> ReadFolder(string folder)
+    {
+        var files = Directory.EnumerateFiles(folder, "*.toml", Accessible).Order(StringComparer.Ordinal);
+        List<KnownCluster> known = [.. files.Select(file => Describe(file, Path.GetFileNameWithoutExtension(file)))];
+        var taken = known.SelectMany(k => new[] { k.Name, k.FileName }).ToHashSet(StringComparer.OrdinalIgnoreCase);
+        foreach (var directory in Directory.EnumerateDirectories(folder, "*", Accessible).Order(StringComparer.Ordinal))
+        {
+            var file = Path.Combine(directory, "cluster.toml");
+            if (!File.Exists(file))
+            {
+                continue;
+            }
+
+            var cluster = Describe(file, Path.GetFileName(directory));
+            if (!taken.Contains(cluster.Name) && !taken.Contains(cluster.FileName))
+            {
+                known.Add(cluster);
+            }
+        }
+
+        return known;
+    }
+
+    private static KnownCluster Describe(string file, string fileName)
     {
         try
         {
-            return ClusterConfiguration.ReadNames(file).Cluster;
+            return new(ClusterConfiguration.ReadNames(file).Cluster, file, fileName);
         }
         catch (PgClusterException)
         {
             // An invalid file stays listed, so that it is not skipped silently. Opening it reports the error.
-            return Path.GetFileNameWithoutExtension(file);
+            return new(fileName, file, fileName);
         }
     }
 
@@ -88,7 +114,5 @@ internal static class ClusterCatalog
 }
 
 /// <summary>A configuration file and the name of its cluster.</summary>
-internal sealed record KnownCluster(string Name, string File)
-{
-    public string FileName => Path.GetFileNameWithoutExtension(File);
-}
+/// <param name="FileName">The name of the file without its extension, or the name of the cluster directory.</param>
+internal sealed record KnownCluster(string Name, string File, string FileName);

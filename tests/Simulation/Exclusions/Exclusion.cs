@@ -9,13 +9,13 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
     // A second writer.
     public static Exclusion FrozenAgentAndWatchdog { get; } = new(
         "frozen agent and watchdog",
-        Sentence: "The agent and its software watchdog are not both frozen while PostgreSQL runs.",
+        Sentence: "The agent and its software watchdog must not both be frozen while PostgreSQL runs.",
         End: "The watchdog continues, or the agent has run for 3 s.",
         Bug: "agent-relies-on-its-watchdog");
 
     public static Exclusion UnenforcedStandbyLease { get; } = new(
         "unenforced standby lease",
-        Sentence: "The software watchdog is not frozen when a standby lease expires.",
+        Sentence: "The software watchdog must not be frozen at the moment when a standby lease expires.",
         End: "The watchdog continues, or its deadline for the leader lease has passed.",
         Bug: "agent-relies-on-its-watchdog");
 
@@ -27,14 +27,15 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion StartedBeforeItsLease { get; } = new(
         "primary started before its lease",
-        Sentence: "A primary that you start by hand accepts writes before its agent has acquired the lease again.",
+        Sentence: "Before you start a primary by hand, make sure that no other one runs, because it accepts writes before its agent "
+            + "has acquired the lease again.",
         End: "A node acquires the lease, or 10 s have passed.",
         Bug: "old-primary-not-marked");
 
     public static Exclusion StartedByAnotherProgram { get; } = new(
         "primary started by another program",
-        Sentence: "No other program starts a former primary or promotes a standby. Such a server accepts writes until its agent has "
-            + "probed it.",
+        Sentence: "No other program may start a former primary or promote a standby. Such a server accepts writes until its agent "
+            + "notices it at the next probe, and stops it.",
         End: "That postmaster exits, or its agent has run for 3 s.",
         Bug: "primary-keeps-running-with-an-old-disk");
 
@@ -47,8 +48,8 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
     // Lost commits.
     public static Exclusion CommitsOfAnUnfencedPrimary { get; } = new(
         "commits of an unfenced primary",
-        Sentence: "It can acknowledge commits only if it has a standby after all: one of its own site after a forced move to the other"
-            + " site, or one whose disk was restored to a time before the failover.",
+        Sentence: "That happens in two cases: you have forced a failover to the other site and a standby remains at the old one, or a "
+            + "standby's disk was restored to a state from before the failover.",
         End: "The primary is no longer excused as a second writer.",
         Bug: "voter-does-not-detach");
 
@@ -67,8 +68,8 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion AsynchronousLoss { get; } = new(
         "asynchronous loss",
-        Sentence: "so the commits since that report can be lost as well. The report is at most `agent.probe_interval` old, or "
-            + "`leader.ttl` if the primary could not write to etcd.",
+        Sentence: "so later commits can be lost as well. That position is at most `agent.probe_interval` old. If the primary could not"
+            + " write to etcd, it can be up to `leader.ttl` old.",
         End: "It covers failover.max_data_loss and that time, in each automatic failover.",
         Bug: "max-data-loss-ignored");
 
@@ -80,42 +81,43 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion UnrecordedWal { get; } = new(
         "unrecorded WAL",
-        Sentence: "**The primary's disk loses only its last second of WAL** in a crash, while the other nodes of its site that have "
-            + "this WAL do not respond.",
+        Sentence: "**The primary's disk loses its last second of WAL** in a crash, which is too recent to be recorded in etcd. At the "
+            + "same time, the nodes of its site that have this WAL do not respond.",
         End: "A node with that WAL has responded for 15 s, or the cluster is healthy.",
         Bug: "primary-starts-with-an-old-disk");
 
     public static Exclusion ForgottenFailover { get; } = new(
         "forgotten failover",
-        Sentence: "**etcd is restored from a snapshot that is older than a failover**, and the old primary's agent has missed both "
-            + "that failover and the restore. If it cannot reach any node on the new timeline",
+        Sentence: "**etcd is restored from a snapshot that is older than a failover**, and the old primary's agent was down or cut off"
+            + " during both the failover and the restore. If that agent cannot reach any node on the new timeline",
         End: "That agent reaches such a node, or the cluster is healthy.",
         Bug: "restore-of-etcd-ignored");
 
     // A move between sites.
     public static Exclusion RequestedMove { get; } = new(
         "requested move",
-        Sentence: "The primary moves to the other site only in a failover that names this site, or in a restore on one of its nodes.",
+        Sentence: "the primary changes its site only if you run a failover to the other site, or restore a backup on a node there.",
         End: "The operation has moved the lease once, or is no longer the current one.",
         Bug: "move-without-a-site");
 
     public static Exclusion ForgottenMove { get; } = new(
         "forgotten move",
-        Sentence: "After a restore of etcd to a snapshot from before a move, either site can get the primary.",
+        Sentence: "if you restore etcd from a snapshot that is older than such a change, a node of either site can become the primary.",
         End: "The cluster is healthy.",
         Bug: "remote-site-elected");
 
     // Downtime and progress.
     public static Exclusion NoNodeToSpare { get; } = new(
         "no node to spare",
-        Sentence: "The times do not apply while the nodes' configurations differ, if no standby can be promoted, or if a failover "
-            + "would leave too few standbys for mode `protection` or `manual`.",
+        Sentence: "The times do not apply in three cases: the hosts' `cluster.toml` files differ, no standby can be promoted, or a "
+            + "failover would leave too few standbys for mode `protection` or `manual`.",
         End: "The primary moves to a site that can spare a node. Recovery after the faults is always checked.",
         Bug: "hung-primary-kept");
 
     public static Exclusion OnlyStandby { get; } = new(
         "only standby",
-        Sentence: "With two nodes at the active site, writes stop for up to 10 s longer, until the remaining node commits alone.",
+        Sentence: "If the primary's site has only two nodes, writes stop for up to 10 s longer, until the remaining node begins to "
+            + "commit without a standby.",
         End: "10 s after the limit for three nodes.",
         Bug: "hung-primary-kept");
 
@@ -139,20 +141,20 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion StandbysAreTooFarBehind { get; } = new(
         "standbys are too far behind",
-        Sentence: "A standby that is more than `failover.max_data_loss` (16 MiB of WAL by default) behind is not promoted.",
+        Sentence: "a standby is not promoted if it lags by more than `failover.max_data_loss` (16 MiB of WAL by default).",
         End: "The leader's faults end.",
         Bug: "hung-primary-kept");
 
     public static Exclusion IgnoredReload { get; } = new(
         "ignored reload",
-        Sentence: "The agent then cannot replace a lost synchronous standby, and commits that need that standby wait until you correct "
-            + "the file.",
+        Sentence: "The agent then cannot change `synchronous_standby_names` to replace a lost standby, and commits that need that "
+            + "standby wait until you correct the file.",
         End: "The file is corrected, or the standby returns.",
         Bug: "lost-standby-stays-listed");
 
     public static Exclusion EtcdBehindTheLink { get; } = new(
         "etcd behind the link",
-        Sentence: "If the link is cut in between, the primary stops.",
+        Sentence: "If the link between the sites fails before they have moved, the new primary stops.",
         End: "The link returns.",
         Bug: "election-needs-the-link");
 
@@ -171,8 +173,8 @@ internal sealed record Exclusion(string Name, string Sentence, string End, strin
 
     public static Exclusion SharedAddress { get; } = new(
         "shared address",
-        Sentence: "Two hosts can have the virtual address at once: during a partition until their agents reach each other, or for 10 s"
-            + " if an agent is frozen or dead.",
+        Sentence: "In a network partition, that lasts until their agents reach each other. If an agent is frozen or dead, it lasts 10 "
+            + "s.",
         End: "Both agents have run for 3 s, or the address has had 3 s to expire.",
         Bug: "replaced-holder-keeps-the-address");
 

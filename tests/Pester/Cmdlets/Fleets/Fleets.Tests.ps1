@@ -81,6 +81,19 @@ Describe 'Several clusters' -Tag Quick {
         $first.Cluster | Should -Be fleet-a
     }
 
+    It 'include a linked cluster directory, unless a file describes the same cluster' {
+        $listeners = New-SilentFleet fleet-a, fleet-b -Timeout 300ms
+        $folder = "$env:XDG_CONFIG_HOME/pgcluster"
+        $directory = New-Item "$TestDrive/$(New-Guid)" -ItemType Directory
+        Move-Item "$folder/fleet-b.toml" "$directory/cluster.toml"
+        $null = New-Item "$folder/fleet-b" -ItemType SymbolicLink -Target $directory
+        $null = New-Item "$folder/fleet-old" -ItemType Directory
+        Copy-Item "$folder/fleet-a.toml" "$folder/fleet-old/cluster.toml"
+
+        (Test-PgCluster -Cluster fleet-* -Detailed -WarningAction Ignore).Cluster | Get-Unique | Should -Be fleet-a, fleet-b
+        Get-ErrorOf { Test-PgCluster -Cluster fleet-old } | Should -Match 'available: fleet-a, fleet-b'
+    }
+
     It 'are refused if a pattern matches none' {
         $listeners = New-SilentFleet fleet-a -Timeout 300ms
 
