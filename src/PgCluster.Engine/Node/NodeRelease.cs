@@ -28,7 +28,7 @@ internal sealed class NodeRelease(NodeContext node)
         }
 
         // The node is released when this round's probe shows no such slot, and the server works without one on its upstream.
-        if (slots.Length == 0 && (server.State == NodeState.Running || server.IsReplayingDelayed)
+        if (slots.Length == 0 && server.RunsAsIntended
             && !SlotName.IsOurs(server.UpstreamSlot ?? ""))
         {
             node.NoteClusterReleased();

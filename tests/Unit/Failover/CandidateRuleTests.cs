@@ -114,6 +114,17 @@ public sealed class CandidateRuleTests
     }
 
     [Theory]
+    [InlineData("a2", "a2 a3")]
+    [InlineData("a3", "a3 a2")]
+    public void A_planned_failover_prefers_the_standby_that_has_the_logical_slots(string synchronized, string ranking)
+    {
+        var view = Sound.Server("a1", server => server with { Slots = [new ReplicationSlot("cdc", true, true, false)] })
+            .Server(synchronized, server => server with { Slots = [new ReplicationSlot("cdc", true, false, true)] });
+
+        Assert.Equal(ranking, Ranking(view, forced: false));
+    }
+
+    [Theory]
     [InlineData("cannot lead")]
     [InlineData("is delayed")]
     [InlineData("is of another cluster")]

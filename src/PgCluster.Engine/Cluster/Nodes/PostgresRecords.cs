@@ -129,6 +129,10 @@ internal sealed partial record PostgresStatus
     [JsonIgnore]
     public bool IsReplayingDelayed => this is { State: NodeState.NotStreaming, ApplyDelayMs: > 0 } && ReplayLsn < Lsn;
 
+    /// <summary>True if the server needs nothing more. Waiting for a delayed standby to stream could take hours.</summary>
+    [JsonIgnore]
+    internal bool RunsAsIntended => State == NodeState.Running || IsReplayingDelayed;
+
     /// <summary>server_version; from PG_VERSION when down.</summary>
     public string? ServerVersion { get; init; }
 

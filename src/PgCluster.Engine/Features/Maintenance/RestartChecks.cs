@@ -56,7 +56,8 @@ internal static class RestartChecks
     {
         { Postgres: null } => new("AgentAnswers", CheckStatus.Failed, $"the agent of {node.Name} does not respond: {node.Node.Evidence}",
             "start the agent, or omit this node", Reason.AgentUnreachable),
-        { Node.State: NodeState.Running } => new("Runs", CheckStatus.Passed, $"{node.Name} runs as a {node.Node.Role}"),
+        { Node.State: NodeState.Running } or { Postgres.IsReplayingDelayed: true } =>
+            new("Runs", CheckStatus.Passed, $"{node.Name} runs as a {node.Node.Role}"),
         _ => new("Runs", CheckStatus.Failed, $"{node.Name} is {node.Node.State}: {node.Node.Evidence}",
             $"omit this node, or {Remedies.ForNode(view, node)}", Reason.PostgresUnavailable),
     };

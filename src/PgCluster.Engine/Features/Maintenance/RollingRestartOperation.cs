@@ -132,7 +132,7 @@ internal abstract class RollingRestartOperation(ClusterScope cluster, string why
         foreach (var name in Plan.Targets)
         {
             var server = await ServerOfAsync(name, cancellationToken);
-            if (server.State != NodeState.Running || (server.Role == NodeRole.Primary) != (name == Primary))
+            if (!server.RunsAsIntended || (server.Role == NodeRole.Primary) != (name == Primary))
             {
                 throw new PgClusterException(
                     Reason.PlanStale, $"{name} is now {server.Role} and {server.State}: {server.Evidence}") { Target = name };

@@ -64,7 +64,7 @@ internal sealed class ReleaseOperation(ClusterScope cluster, ReleaseRequest requ
 
     private static IEnumerable<PreflightCheck> Servers(ClusterView view) => view.Nodes
         .Where(n => n.Postgres is { } server
-            && (n.Node.Job is not null || (server.State != NodeState.Running && !server.IsReplayingDelayed)))
+            && (n.Node.Job is not null || !server.RunsAsIntended))
         .Select(n => new PreflightCheck("StandbyStreams", CheckStatus.Failed, $"{n.Name} is {n.Node.State}: {n.Node.Evidence}",
             "repair or remove this node first", Reason.PostgresUnavailable));
 

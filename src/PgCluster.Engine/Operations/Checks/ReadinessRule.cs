@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Operations;
 
 /// <summary>
 /// Decides whether a node is ready: its agent responds, PostgreSQL runs in the assigned role, a standby streams on the primary's timeline,
-/// the node is in service, and the observers agree that it is healthy. It is a pure function of the snapshot.
+/// the node is in service, and the observers agree that it is healthy. A delayed standby may instead be replaying the WAL that it has.
 /// </summary>
 internal static class ReadinessRule
 {
@@ -35,6 +35,11 @@ internal static class ReadinessRule
         if (!view.Store.HasQuorum)
         {
             return "its role is unknown because etcd does not respond";
+        }
+
+        if (node.Postgres.IsReplayingDelayed && leaderName is not null && leaderName != node.Name)
+        {
+            return null;
         }
 
         if (node is { Node.State: not NodeState.Running })

@@ -8,8 +8,8 @@ namespace PgCluster.Engine.Operations;
 /// Every failover needs a running standby of this cluster that is in service, may be promoted, and replays WAL without a pause or a delay.
 /// For a planned failover, the standby must also stream directly from the primary, within failover.max_lag. For a forced failover it need
 /// not stream, but must be on the newest timeline. The eligible standbys are ranked by their serving faults (databases and logins that
-/// would fail there), and then by <see cref="NodePreference"/>. In a forced failover, the first criterion of that preference is the WAL
-/// position.
+/// would fail there), in a planned failover then by the logical slots that they lack, and then by <see cref="NodePreference"/>. In a forced
+/// failover, the first criterion of that preference is the WAL position.
 /// </remarks>
 internal static class CandidateRule
 {
@@ -38,6 +38,7 @@ internal static class CandidateRule
         // ranks after a tested node with the same number.
         var ranked = judged.Where(j => j.Objections.Count == 0).Select(j => j.Node)
             .OrderBy(n => (n.Serving is null ? primary : n)?.ServingFaults).ThenBy(n => n.Serving is null)
+            .ThenBy(n => forced ? 0 : CountLostSlots(primary, n))
             .ThenBy(n => RankingKeyOf(n, forced), NodePreference.InPlaceOf(primary?.Node.FailureDomain))
             .Select((n, i) => new CandidateVerdict(n.Name, true, i + 1, [Describe(n)]));
         var rejected = judged.Where(j => j.Objections.Count > 0).OrderBy(j => j.Node.Name, StringComparer.Ordinal)
@@ -162,6 +163,9 @@ internal static class CandidateRule
 
         return objections;
     }
+
+    private static int CountLostSlots(NodeObservation? primary, NodeObservation candidate) =>
+        primary?.Postgres is { } server ? LogicalSlots.LostWith(server, candidate.Postgres).Count : 0;
 
     private static RankingKey RankingKeyOf(NodeObservation node, bool forced) => new(node.Name, node.Node.FailureDomain, node.Node.Weight)
     {

@@ -12,7 +12,7 @@ public sealed class DelayedStandbyTests(TopologyLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task A_delayed_standby_keeps_its_delay_and_its_data_through_failovers()
+    public async Task A_delayed_standby_keeps_its_delay_and_its_data_through_failovers_and_a_restart()
     {
         var nodes = await lab.ResetAsync();
         var delayed = nodes[3];
@@ -32,6 +32,14 @@ public sealed class DelayedStandbyTests(TopologyLab lab)
         await lab.UntilStreamsAsync(nodes[1], primary);
 
         Assert.Equal(("5", postmaster), (await lab.SqlAsync(delayed, "SELECT count(*) FROM delayed"), lab.Postmaster(delayed)));
+
+        // It does not stream before its delay has passed, and must not hold up a maintenance until then.
+        var restart = await lab.Cluster.PrepareAsync(new RestartRequest { Nodes = [delayed] }, Token);
+        var restarted = await restart.RunAsync(null, Token);
+        Assert.True(restarted.Outcome == OperationOutcome.Succeeded, restarted.Error);
+        var ready = await lab.Cluster.WaitForNodesAsync([delayed], NodeCondition.Ready, TimeSpan.FromMinutes(1), null, Token);
+        Assert.Equal(NodeState.NotStreaming, Assert.Single(ready).State);
+
         await SetDelayAsync(delayed, null);
         await lab.UntilStreamsAsync(delayed, primary);
         await lab.EveryNodeHasAsync("delayed", 0);

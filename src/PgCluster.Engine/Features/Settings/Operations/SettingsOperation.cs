@@ -252,7 +252,7 @@ internal sealed class SettingsOperation(ClusterScope cluster, SettingsRequest re
         {
             var began = Time.GetTimestamp();
             await Time.WaitWhileAsync(
-                async () => waitForStart && (await ServerOfAsync(node, cancellationToken)).State != NodeState.Running
+                async () => waitForStart && !(await ServerOfAsync(node, cancellationToken)).RunsAsIntended
                     && Time.GetElapsedTime(began) < Options.RestartTimeout,
                 PollInterval, cancellationToken);
 
