@@ -44,8 +44,11 @@
                   $inv = [cultureinfo]::InvariantCulture
                   $titles = @{ takeover = 'Automatic failover'; handover = 'Drain'; switchover = 'Database move'; 'switchover rollback' = 'Rollback of the database move' }
                   $kind = $titles[$_.Kind] ?? $_.Kind.Substring(0, 1).ToUpperInvariant() + $_.Kind.Substring(1)
-                  $line = "$kind of $(if ($_.Node) { $_.Node } else { $_.Cluster }): $($_.Outcome)"
-                  if ($_.OldPrimary -ne $_.NewPrimary) { $line += ", $(if ($_.OldPrimary) { $_.OldPrimary } else { '(none)' }) -&gt; $($_.NewPrimary)" } elseif ($_.OldPrimary) { $line += ", $($_.OldPrimary) stays $(if ($_.Kind -like 'switchover*') { 'active' } else { 'the primary' })" }
+                  $isMove = $_.Kind -like 'switchover*'
+                  $subject = if ($_.Node) { $_.Node } elseif ($isMove) { $_.Cluster -replace '^.*/' } else { $_.Cluster }
+                  $line = "$kind of ${subject}: $($_.Outcome)"
+                  if ($_.OldPrimary -ne $_.NewPrimary) { $line += ", $(if ($_.OldPrimary) { $_.OldPrimary } else { '(none)' }) -&gt; $($_.NewPrimary)" } elseif ($_.OldPrimary) { $line += ", $($_.OldPrimary) stays $(if ($isMove) { 'active' } else { 'the primary' })" }
+                  if ($isMove) { $line = $line -replace '(?&lt;=:\d+),[^ /]+/', ',…/' }
                   $line += " in $($_.DurationSeconds.ToString('0.000', $inv)) s"
                   if ($null -ne $_.PausedSeconds) { $line += ", clients paused $($_.PausedSeconds.ToString('0.000', $inv)) s" }
                   if ($null -ne $_.WriteGapSeconds) { $line += ", write gap $($_.WriteGapSeconds.ToString('0.000', $inv)) s" }

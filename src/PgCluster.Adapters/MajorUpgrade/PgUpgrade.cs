@@ -143,9 +143,15 @@ internal sealed partial class PgUpgrade(
             cancellationToken);
         if (result.ExitCode != 0)
         {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"pg_upgrade failed on {server.Options.NodeName}: {Explain(result)}")
+            var cause = Explain(result);
+
+            // PostgreSQL 17.12 sets this option on the columns itself, and 18.6 does not know it.
+            var remedy = cause.Contains("\"pg_attver\"", StringComparison.Ordinal)
+                ? "wait for a release of the new version that accepts this option, or move the databases with Start-PgSwitchover"
+                : "correct that in the old version, and repeat the command";
+            throw new PgClusterException(Reason.PostgresUnavailable, $"pg_upgrade failed on {server.Options.NodeName}: {cause}")
             {
-                Target = server.Options.NodeName, Remedy = "correct that in the old version, and repeat the command",
+                Target = server.Options.NodeName, Remedy = remedy,
             };
         }
     }

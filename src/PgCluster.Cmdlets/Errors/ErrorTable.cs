@@ -59,7 +59,8 @@ public static class ErrorTable
             "Start enough etcd members to form a majority. PgCluster changes nothing while etcd has no quorum."),
         Reason.AccessDenied => new(
             "AccessDenied", ErrorCategory.PermissionDenied,
-            "Check the user name, its password file and its privileges. Check that the certificate is signed by the cluster's CA."),
+            "Check the user name, its password file and its privileges. Check that the certificate is signed by the cluster's CA. A change "
+            + "needs an operator's credential instead of a reader's."),
         Reason.LockHeld => new(
             "LockHeld", ErrorCategory.ResourceBusy,
             "Another operation or operator holds the cluster lock, a pause or maintenance mode. Get-PgCluster and Get-PgPooler show the "

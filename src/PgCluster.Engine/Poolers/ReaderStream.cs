@@ -82,10 +82,7 @@ internal sealed partial class ReaderStream(
         [.. _nodes.Where(node => node.Role != NodeRole.Standby || new PrimaryAddress(node.Host, node.Port) != _wanted?.Target?.Address)],
         pooler, _reader?.Name, config.Failover.MaxLag);
 
-    /// <summary>
-    /// Applies a change under the lock, and emits the resulting target. A target that names a database comes from a database move, and gets
-    /// no reader, because the standbys of this cluster may no longer have the data.
-    /// </summary>
+    /// <summary>Applies a change under the lock, and emits the resulting target.</summary>
     private void Write(ChannelWriter<WantedTarget> merged, Action change)
     {
         lock (_sync)
@@ -93,7 +90,7 @@ internal sealed partial class ReaderStream(
             change();
             if (_wanted is { } wanted)
             {
-                merged.TryWrite(wanted.Target is { Database: null } target && _reader is { } reader
+                merged.TryWrite(wanted is { IsOutsideCluster: false, Target: { } target } && _reader is { } reader
                     ? wanted with { Target = target with { Reader = new(reader.Host, reader.Port) } }
                     : wanted);
             }

@@ -24,7 +24,7 @@ internal abstract class HostOperation : Operation
 
     /// <summary>The checks that did not pass at the end of the run, without those of excluded hosts.</summary>
     public virtual IReadOnlyList<PreflightCheck> Warnings =>
-        [.. Verification.Remaining.Where(check => check.CausedBy is null && !Fleet.Excluded.Contains(check.Node))];
+        [.. RepeatedWarnings.Join(Verification.Remaining.Where(check => check.CausedBy is null && !Fleet.Excluded.Contains(check.Node)))];
 
     /// <summary>True if this is a step of another operation, which has locked the cluster directory.</summary>
     public bool IsNested { get; init; }

@@ -4,6 +4,7 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Store;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;
@@ -46,6 +47,9 @@ public sealed class MembersTests(MembersLab lab)
         Assert.Equal(Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(async () =>
             await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token))).Reason);
 
+        var ownSetting = new SettingsRequest { Nodes = ["pg04"], Values = new Dictionary<string, string?> { ["work_mem"] = "9MB" } };
+        Assert.Null((await (await lab.Cluster.PrepareAsync(ownSetting, Token)).RunAsync(null, Token)).Error);
+
         var removal = new RemoveNodeRequest { Name = "pg04", StopServer = true, Actor = "me@here" };
         var removed = await (await lab.Cluster.PrepareAsync(removal, Token)).RunAsync(null, Token);
 
@@ -54,6 +58,7 @@ public sealed class MembersTests(MembersLab lab)
             ["lock", "policy", "remove", "agents", "stop"],
             removed.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => s.Name));
         Assert.False(await IsInSynchronousListAsync("pg04"));
+        Assert.DoesNotContain("pg04", SettingsRecord.Read(await lab.Store.GetAsync(StoreKeys.Settings, Token))!.Current.Settings!.Nodes);
         await Poll.UntilAsync("its server has stopped", () => DataDirectoryProcesses.FindPostmaster(request.DataDirectory) is null);
         Assert.DoesNotContain(await lab.Cluster.GetNodesAsync(Token), n => n.Name == "pg04");
         Assert.Equal((primary, postmaster), (await lab.PrimaryAsync(), lab.Postmaster(primary)));

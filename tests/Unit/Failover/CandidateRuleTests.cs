@@ -1,3 +1,4 @@
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Sites;
 using PgCluster.Tests.Unit.Support;

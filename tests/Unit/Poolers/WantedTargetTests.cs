@@ -19,9 +19,10 @@ public sealed class WantedTargetTests
     {
         { "10.0.0.1", null, new(9, Primary) },
         { "10.0.0.1", Pending.ToJson(), new(9, Primary, Pending) },
-        { "10.0.0.1", Active.ToJson(), new(9, Other) },
-        { null, Active.ToJson(), new(9, Other) },
-        { "no host", Active.ToJson(), new(9, Other) },
+        { "10.0.0.1", Active.ToJson(), new(9, Other) { IsOutsideCluster = true } },
+        { null, Active.ToJson(), new(9, Other) { IsOutsideCluster = true } },
+        { "no host", Active.ToJson(), new(9, Other) { IsOutsideCluster = true } },
+        { "10.0.0.1", (Active with { InCluster = true }).ToJson(), new(9, Other with { Address = Primary.Address }) },
         { null, null, new(9, null, null, "etcd has no valid primary address at revision 5: the key is absent") },
         { "no host", Pending.ToJson(), new(9, null, Pending, "etcd has no valid primary address at revision 5: the key is 'no host'") },
         { "10.0.0.1", "{", new(9, null, null, "the redirect in etcd cannot be parsed (revision 9)") },

@@ -32,7 +32,7 @@ public sealed class CompletePgClusterRestoreCommand : ClusterCmdlet
 
         foreach (var item in removed)
         {
-            await pipeline.WriteAsync(item);
+            await pipeline.WriteAsync($"Removed from {item}");
         }
     }
 }

@@ -32,6 +32,9 @@ internal sealed record PoolerTarget(PrimaryAddress Address, string? Database = n
 /// <param name="Problem">The reason why there is no target; null when there is one.</param>
 internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirect? Announced = null, string? Problem = null)
 {
+    /// <summary>True if a database move has pointed the poolers to another cluster's server, whose data our standbys lack.</summary>
+    public bool IsOutsideCluster { get; init; }
+
     /// <summary>
     /// The active redirect, otherwise the primary. An unreadable redirect is not treated as absent, because clients would return to a
     /// database that they were moved from.
@@ -50,7 +53,7 @@ internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirec
         var inForce = record?.InForce;
         if (inForce is { InCluster: false })
         {
-            return new WantedTarget(revision, inForce.Target, announced);
+            return new WantedTarget(revision, inForce.Target, announced) { IsOutsideCluster = true };
         }
 
         if (!PrimaryAddress.TryParse(primary.Value, out var address))

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Engine.Operations;
 
@@ -48,9 +49,11 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
         }
 
         // Restore no_failover, which the step "policy" has set only for the removal.
-        return await WriteAsync(
+        var removed = await WriteAsync(
             "removed", now => now with { NoFailover = Before?.NoFailover, Removed = true, StopServer = request.StopServer, By = Actor },
             cancellationToken);
+        var settings = await NodeSettingsRemoval.RunAsync(Store, request.Name, Token, cancellationToken);
+        return settings.Count == 0 ? removed : $"{removed}; deleted its settings {string.Join(", ", settings)}";
     }
 
     private async Task<string> StopAsync(CancellationToken cancellationToken)
