@@ -402,6 +402,14 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
             _ = (choice with { Connection = null, Inputs = [piped.Origin] }).Resolve(OpenOwn);
         }
 
-        return choice.Resolve(OpenOwn) ?? throw ErrorTable.Own(ErrorTable.NotConnected, "no cluster is connected or specified");
+        if (choice.Resolve(OpenOwn) is { } session)
+        {
+            return session;
+        }
+
+        var cause = choice.Name is null
+            ? "no cluster is connected or specified"
+            : $"cluster '{choice.Name}' is not connected, and no configuration folder has it";
+        throw ErrorTable.Own(ErrorTable.NotConnected, cause);
     }
 }

@@ -40,12 +40,12 @@ public sealed class WantedTargetTests
 
     [Fact]
     public async Task No_target_is_yielded_before_both_keys_are_known() => Assert.Equal(
-        [new WantedTarget(9, Other)],
+        [new WantedTarget(9, Other) { IsOutsideCluster = true }],
         await Stream(new(Key, "10.0.0.1", 5), new(StoreKeys.Redirect, Active.ToJson(), 9)).AsWantedTargets(Key, Token).ToListAsync(Token));
 
     [Fact]
     public async Task A_new_primary_takes_effect_only_after_the_redirect_is_removed() => Assert.Equal(
-        [new WantedTarget(9, Other), new WantedTarget(12, new PoolerTarget(new PrimaryAddress("10.0.0.2", 5432)))],
+        [new(9, Other) { IsOutsideCluster = true }, new WantedTarget(12, new PoolerTarget(new PrimaryAddress("10.0.0.2", 5432)))],
         await Stream(
             new(StoreKeys.Redirect, Active.ToJson(), 9), new(Key, "10.0.0.1", 5), new(Key, "10.0.0.2", 10),
             new(StoreKeys.Redirect, null, 12))

@@ -91,7 +91,7 @@ Describe 'Several clusters' -Tag Quick {
         Copy-Item "$folder/fleet-a.toml" "$folder/fleet-old/cluster.toml"
 
         (Test-PgCluster -Cluster fleet-* -Detailed -WarningAction Ignore).Cluster | Get-Unique | Should -Be fleet-a, fleet-b
-        Get-ErrorOf { Test-PgCluster -Cluster fleet-old } | Should -Match 'available: fleet-a, fleet-b'
+        Get-ErrorOf { Test-PgCluster -Cluster fleet-old } | Should -Match "'fleet-old' is not connected"
     }
 
     It 'are refused if a pattern matches none' {
