@@ -282,7 +282,7 @@ need_test_packages() {
 check_scripts() {
     have shellcheck || install_optional 'the check of the shell scripts' shellcheck
     if have shellcheck; then
-        find .ci bench build build.sh examples packaging src tests -type f \
+        find .ci bench build build.sh examples packaging src tests -name node_modules -prune -o -type f \
             -exec awk '/^#!.*[\/ ](ba)?sh( |$)/ { print FILENAME } { nextfile }' {} + |
             tr '\n' '\0' | xargs -0 shellcheck
     elif [ -n "${CI:-}" ]; then
