@@ -58,13 +58,19 @@ public sealed class MembersTests(MembersLab lab)
             ["lock", "policy", "remove", "agents", "stop"],
             removed.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => s.Name));
         Assert.False(await IsInSynchronousListAsync("pg04"));
-        Assert.DoesNotContain("pg04", SettingsRecord.Read(await lab.Store.GetAsync(StoreKeys.Settings, Token))!.Current.Settings!.Nodes);
         await Poll.UntilAsync("its server has stopped", () => DataDirectoryProcesses.FindPostmaster(request.DataDirectory) is null);
         Assert.DoesNotContain(await lab.Cluster.GetNodesAsync(Token), n => n.Name == "pg04");
         Assert.Equal((primary, postmaster), (await lab.PrimaryAsync(), lab.Postmaster(primary)));
         Assert.Equal(["remove-node", "add-node"], (await lab.Cluster.GetHistoryAsync(Token))
             .Where(r => r.Kind.EndsWith("-node", StringComparison.Ordinal) && r.Outcome == OperationOutcome.Succeeded).Take(2)
             .Select(r => r.Kind));
+
+        // The settings stay until a new node takes that name.
+        Assert.Contains("pg04", await NodesWithSettingsAsync());
+        var successor = await lab.Cluster.PrepareAsync(Request("pg04") with { Wait = false, NoFailover = true }, Token);
+        Assert.Null((await successor.RunAsync(null, Token)).Error);
+        Assert.DoesNotContain("pg04", await NodesWithSettingsAsync());
+        Assert.Null((await (await lab.Cluster.PrepareAsync(new RemoveNodeRequest { Name = "pg04" }, Token)).RunAsync(null, Token)).Error);
         await lab.WaitUntilSoundAsync();
     }
 
@@ -150,6 +156,9 @@ public sealed class MembersTests(MembersLab lab)
             Timeout = TimeSpan.FromMinutes(3),
         };
     }
+
+    private async Task<IEnumerable<string>> NodesWithSettingsAsync() =>
+        SettingsRecord.Read(await lab.Store.GetAsync(StoreKeys.Settings, Token))!.Current.Settings!.Nodes.Keys;
 
     private async Task<bool> IsInSynchronousListAsync(string node) =>
         SynchronousPolicyRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Synchronous, Token))?.Value)!.InForce

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Node;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Replication;
@@ -19,6 +20,14 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
                 request.Timeout, StreamAsync);
         }
     });
+
+    protected override async Task PrepareWriteAsync(CancellationToken cancellationToken)
+    {
+        if (!request.Relocates)
+        {
+            await NodeSettingsRemoval.RunAsync(Store, request.Name, Token, cancellationToken);
+        }
+    }
 
     /// <summary>The new record of the member. With Relocates, the member exists already, and only its addresses change.</summary>
     private MemberRecord Change(MemberRecord stored) => request.Relocates

@@ -59,6 +59,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
         try
         {
             await LockAsync(cancellationToken);
+            await PrepareWriteAsync(cancellationToken);
             return await WriteAsync(result, change, cancellationToken);
         }
         finally
@@ -66,6 +67,9 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             await UnlockAsync(CancellationToken.None);
         }
     };
+
+    /// <summary>Runs under the lock of <see cref="WriteLocked"/>, before the write.</summary>
+    protected virtual Task PrepareWriteAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     protected async Task<string> WriteAsync(string result, Func<MemberRecord, MemberRecord> change, CancellationToken cancellationToken)
     {

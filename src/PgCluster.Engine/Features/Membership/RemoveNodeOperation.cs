@@ -1,4 +1,3 @@
-using PgCluster.Engine.Features.Settings;
 using PgCluster.Engine.Features.VirtualAddress;
 using PgCluster.Engine.Operations;
 
@@ -49,11 +48,9 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
         }
 
         // Restore no_failover, which the step "policy" has set only for the removal.
-        var removed = await WriteAsync(
+        return await WriteAsync(
             "removed", now => now with { NoFailover = Before?.NoFailover, Removed = true, StopServer = request.StopServer, By = Actor },
             cancellationToken);
-        var settings = await NodeSettingsRemoval.RunAsync(Store, request.Name, Token, cancellationToken);
-        return settings.Count == 0 ? removed : $"{removed}; deleted its settings {string.Join(", ", settings)}";
     }
 
     private async Task<string> StopAsync(CancellationToken cancellationToken)
