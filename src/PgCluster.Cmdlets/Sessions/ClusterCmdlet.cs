@@ -170,7 +170,8 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         _pipeline = null;
         if (_names.Length > 1)
         {
-            return [.. ResolveList().Select(ReadOf)];
+            var failures = TakeUnreadableMatches();
+            return [.. failures.Select(ReportOf), .. ResolveList().Select(ReadOf)];
         }
 
         if (Input.IsCluster && MayReadAhead && TryResolve() is { } session)
@@ -302,6 +303,32 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
 
         return names;
     }
+
+    /// <summary>
+    /// Removes the clusters that a wildcard has matched and whose files cannot be opened, and returns their errors. One such file must not
+    /// hide the state of the other clusters.
+    /// </summary>
+    private List<PgClusterException> TakeUnreadableMatches()
+    {
+        List<PgClusterException> failures = [];
+        foreach (var name in _names.Except(Cluster ?? []).ToList())
+        {
+            try
+            {
+                Resolve(Choice with { Name = name });
+            }
+            catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration)
+            {
+                failures.Add(e);
+                _names = [.. _names.Where(other => other != name)];
+            }
+        }
+
+        return failures;
+    }
+
+    private static Func<CmdletPipeline, CancellationToken, Task> ReportOf(PgClusterException failure) =>
+        async (pipeline, _) => await pipeline.WriteErrorAsync(ErrorTable.ToRecord(failure));
 
     /// <summary>The work for one cluster. The copy keeps the parameters of the current record while PowerShell binds the next.</summary>
     private Func<CmdletPipeline, CancellationToken, Task> ReadOf(PgClusterSession session)

@@ -94,6 +94,17 @@ Describe 'Several clusters' -Tag Quick {
         Get-ErrorOf { Test-PgCluster -Cluster fleet-old } | Should -Match "'fleet-old' is not connected"
     }
 
+    It 'are read although a pattern also matches an invalid file, but not if a list names it' {
+        $listeners = New-SilentFleet fleet-a, fleet-c -Timeout 300ms
+        Set-Content "$env:XDG_CONFIG_HOME/pgcluster/fleet-b.toml" '[cluster'
+        $checks = Test-PgCluster -Cluster fleet-* -Detailed -WarningAction Ignore -ErrorAction SilentlyContinue -ErrorVariable failures
+
+        $checks.Cluster | Get-Unique | Should -Be fleet-a, fleet-c
+        $failures | Should -HaveCount 1
+        $failures[0] | Should -Match 'fleet-b\.toml'
+        Test-PgCluster -Cluster fleet-a, fleet-b -Detailed -ErrorAction SilentlyContinue | Should -BeNullOrEmpty
+    }
+
     It 'are refused if a pattern matches none' {
         $listeners = New-SilentFleet fleet-a -Timeout 300ms
 
