@@ -180,7 +180,7 @@
     <Table Type="PlaygroundServer" Columns="Name, Pid:0, Uri, Agent, Http" />
     <Table Type="PlaygroundPooler" Columns="Name, Pid:0, Uri, ConfigFile" />
     <Table Type="PlaygroundProcess" Columns="Name, Pid:0, LogFile" />
-    <Table Type="SwitchoverStatus" Columns="State, Active, SourcePointer, TargetPointer, CanRollBack, Lag:0" />
+    <Table Type="SwitchoverStatus" Wrap="true" Columns="State, Active, CanRollBack, Lag:0, Details" />
     <Table Type="SwitchoverOperation" Columns="Id, IsCompleted, Step, Outcome, Progress, Error" />
     <List Type="DatabaseDifference" Columns="Kind, Name, MissingOn, Source, Target" />
     <Table Type="SwitchoverLogEntry" Columns="Id:0, At:HH:mm:ss.fff, Type, Node, Data" />
