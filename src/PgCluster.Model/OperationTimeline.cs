@@ -48,7 +48,7 @@ public sealed class OperationTimeline(OperationReport report)
             return "";
         }
 
-        var labelWidth = report.Steps.Max(s => Label(s).Length);
+        var labelWidth = report.Steps.Max(s => BarLabel(s).Length);
 
         // 21 columns are reserved: two spaces, eight for the duration, ten for the longest mark, and one spare.
         var cells = Math.Clamp(width - labelWidth - 21, 10, 60);
@@ -70,7 +70,7 @@ public sealed class OperationTimeline(OperationReport report)
                 return i >= waiting.First && i < waiting.End ? '░' : ' ';
             }));
             var mark = step == final ? " no return" : "";
-            return $"{Label(step).PadRight(labelWidth)} {bar} {Time(step.ElapsedSeconds),8}{(step.Succeeded ? mark : " FAILED")}";
+            return $"{BarLabel(step).PadRight(labelWidth)} {bar} {Time(step.ElapsedSeconds),8}{(step.Succeeded ? mark : " FAILED")}";
         });
         return string.Join(
             '\n', report.PausedSeconds is { } paused ? lines.Append($"{(Pause is null ? "" : "░ ")}clients waited {Time(paused)}") : lines);
@@ -97,6 +97,13 @@ public sealed class OperationTimeline(OperationReport report)
         < 172_800 => Invariant($"{seconds / 3600:0.#} h"),
         _ => Invariant($"{seconds / 86_400:0.#} d"),
     };
+
+    /// <summary>The label of a step, with its node if the same step also runs on another one, as in a rolling restart.</summary>
+    private string BarLabel(StepReport step)
+    {
+        var runsElsewhere = report.Steps.Any(other => (other.Name, other.Phase) == (step.Name, step.Phase) && other.Node != step.Node);
+        return runsElsewhere && step.Node.Length > 0 ? $"{Label(step)} {VisibleText.Of(step.Node)}" : Label(step);
+    }
 
     private StepReport? Find(params string[] names) => report.Steps.FirstOrDefault(s => s.Phase == StepPhase.Run && names.Contains(s.Name));
 }

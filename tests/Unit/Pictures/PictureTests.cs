@@ -33,6 +33,20 @@ public sealed class PictureTests
         new OperationTimeline(Failover).ToBars(38));
 
     [Fact]
+    public void Bars_name_the_node_of_a_step_that_runs_on_several()
+    {
+        StepReport[] steps =
+        [
+            Step("restart", 0, 2) with { Node = "b" },
+            Step("pause", 2, 1) with { Node = "a" },
+            Step("restart", 3, 2) with { Node = "a" },
+        ];
+        var bars = new OperationTimeline(Failover with { Steps = steps, PausedSeconds = null }).ToBars(80);
+
+        Assert.Equal(["restart b", "pause", "restart a"], bars.Split('\n').Select(line => line.Split('█')[0].TrimEnd()));
+    }
+
+    [Fact]
     public void Role_lanes_show_only_roles_that_the_steps_prove()
     {
         Assert.Equal(["a: primary changing down changing standby", "b: standby changing primary"], Roles(Failover));
