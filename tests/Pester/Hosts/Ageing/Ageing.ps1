@@ -49,7 +49,11 @@ $seen.SecondRole = Measure-Task {
     Invoke-AsPostgres "CREATE ROLE app_2 LOGIN PASSWORD 'second' IN ROLE app; ALTER ROLE app_2 SET role = app"
 }
 Set-Content application/pgpass '*:*:*:app_2:second'
-$seen.FirstRole = Measure-Task { Invoke-AsPostgres 'ALTER ROLE app NOLOGIN PASSWORD NULL' }
+$seen.FirstRole = Measure-Task {
+    Invoke-AsPostgres 'ALTER ROLE app NOLOGIN'
+    Get-PgActivity | Where-Object User -EQ app | Stop-PgActivity
+    Add-PgClusterAccess 'host all app all reject'
+}
 
 # Search for remains of the first hosts and credentials, and then cut the power of each host.
 $addresses = (Get-PgClusterNode).Host
