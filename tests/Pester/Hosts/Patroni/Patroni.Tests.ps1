@@ -33,6 +33,12 @@ Describe 'The adoption of the Patroni cluster <Site>' -Tag Cluster, Soak -Skip:(
     }
 
     if ($Site -eq 'PlainSite') {
+        It 'is preceded by a check that needs only the REST API' {
+            $seen.Roles | Should -Be 'Primary Standby Standby'
+            $seen.FirstChecks -match ' Failed: ' | Should -BeNullOrEmpty
+            $seen.FirstChecks -match '^SqlAccess Warning: ' | Should -HaveCount 1
+        }
+
         It 'lists what it carries over and what it does not, and changes nothing in a dry run' {
             $seen.MissingHost | Should -Match 'has the members node1, node2, node3'
             $seen.Plan[0] | Should -Match 'the tags of node3.*the backups of stanza shop'

@@ -46,6 +46,13 @@ foreach ($n in 1..3) {
 New-FirstBackup
 Start-Application 5432
 
+# The first line of the guide, without an SQL login.
+$session = Connect-PgCluster -Patroni http://pg01:8008
+$session | Get-PgClusterNode | Out-Host
+$seen.Roles = "$(($session | Get-PgClusterNode).Role | Sort-Object)"
+$seen.FirstChecks = @($session | Test-PgCluster -Detailed | ForEach-Object { "$($_.Name) $($_.Status): $($_.Evidence)" })
+$session | Disconnect-PgCluster
+
 $seen.MissingHost = "$(Get-ErrorOf { New-PgCluster shop -Node pg01, pg02 -Adopt })"
 $seen.Plan = @(New-PgCluster shop -Node $hosts -Adopt -WhatIf -WarningVariable omitted).Description
 $seen.Omitted = @($omitted | ForEach-Object { "$_" })
