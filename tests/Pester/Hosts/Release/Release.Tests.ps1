@@ -17,6 +17,15 @@ Describe 'The files of a release (needs ./build.sh release)' -Tag Cluster, Soak 
         $seen = Invoke-VersionScenario "$PSScriptRoot/Release.ps1"
     }
 
+    It 'was built from this checkout' {
+        Expand-Archive "$release/PgCluster.$version.nupkg" "$TestDrive/module"
+        $packed = Split-Path (Get-PackedModule)
+        foreach ($file in 'bin/PgCluster.Cmdlets.dll', 'bin/deps/PgCluster.Engine.dll', 'bin/deps/PgCluster.Hosts.dll') {
+            $released = (Get-FileHash "$TestDrive/module/$file").Hash
+            $released | Should -Be (Get-FileHash "$packed/$file").Hash -Because './build.sh release must follow the last commit'
+        }
+    }
+
     It 'has a checksum for every file' {
         $files = (Get-ChildItem $release -Exclude SHA256SUMS).Name
         $seen.Checksums | Sort-Object | Should -Be ($files | ForEach-Object { "${_}: OK" } | Sort-Object)
