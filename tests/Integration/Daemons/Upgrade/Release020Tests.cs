@@ -52,6 +52,8 @@ public sealed class Release020Tests(Release020 released) : RollingUpgradeTests(r
 
     private sealed class Lab(string program) : UpgradeLab
     {
+        protected override bool HasFixedLogins => true;
+
         protected override Task<string> FindAgentAsync() => Task.FromResult(program);
     }
 }

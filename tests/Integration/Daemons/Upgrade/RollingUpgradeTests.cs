@@ -22,7 +22,7 @@ public abstract class RollingUpgradeTests(ReleasedAgent released)
     [Fact]
     public async Task A_cluster_with_backups_and_managed_settings_fails_over_between_the_versions_and_restores_its_old_backup()
     {
-        await using var lab = new LabWithBackups(released.Program);
+        await using var lab = new LabWithBackups(released);
         await lab.InitializeAsync();
         var (current, _) = await AgentProgram.PrepareAsync(
             TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "current"), TimeProvider.System, ClusterLab.Token);
@@ -72,7 +72,7 @@ public abstract class RollingUpgradeTests(ReleasedAgent released)
     [Fact]
     public async Task A_restore_of_the_old_version_is_undone_and_completed_after_the_upgrade()
     {
-        await using var lab = new LabWithBackups(released.Program);
+        await using var lab = new LabWithBackups(released);
         await lab.InitializeAsync();
         var (current, _) = await AgentProgram.PrepareAsync(
             TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "current"), TimeProvider.System, ClusterLab.Token);
@@ -94,13 +94,16 @@ public abstract class RollingUpgradeTests(ReleasedAgent released)
         Assert.Equal(2, (await lab.Cluster.Backups.CompleteRestoreAsync(ClusterLab.Token)).Removed.Count);
     }
 
-    private sealed class LabWithBackups(string program) : BackupLab
+    private sealed class LabWithBackups(ReleasedAgent released) : BackupLab
     {
         protected override int Nodes => 2;
+
+        // Poolers follow the primary's logins since version 0.3.0.
+        protected override bool HasFixedLogins => released is Release020;
 
         protected override Dictionary<string, string> Settings =>
             new(base.Settings) { ["agent.handoff_directory"] = Path.Combine(Home, "run") };
 
-        protected override Task<string> FindAgentAsync() => Task.FromResult(program);
+        protected override Task<string> FindAgentAsync() => Task.FromResult(released.Program);
     }
 }
