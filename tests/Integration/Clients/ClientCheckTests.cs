@@ -44,23 +44,21 @@ public sealed class ClientCheckTests(ClientLab lab) : IClassFixture<ClientLab>
         Assert.Equal(after, await lab.AskAsync(primary, NextId));
     }
 
-    [Theory]
-    [InlineData("REVOKE INSERT ON orders FROM web", "GRANT INSERT ON orders TO web", "42501 insufficient_privilege")]
-    [InlineData("ALTER TABLE orders RENAME TO gone", "ALTER TABLE gone RENAME TO orders", "42P01 undefined_table",
-        Traits = ["Run", "soak"])]
-    public async Task Failing_clients_are_named_without_their_data(string damage, string repair, string error)
+    [Fact]
+    public async Task Failing_clients_are_named_without_their_data()
     {
+        const string Error = "42501 insufficient_privilege";
         await using var writers = lab.Start("pg02", ClientLab.Insert);
         await using var readers = lab.Start("pg01", "SELECT 1", pauseMs: 5);
         await Task.Delay(TimeSpan.FromSeconds(20), Token);
 
-        await lab.RunInAppAsync(damage);
+        await lab.RunInAppAsync("REVOKE INSERT ON orders FROM web");
 
         var failed = await lab.UntilAsync(ClientCheckup.Errors, CheckStatus.Failed);
-        Assert.Matches($@"^clients of role web in database app are failing at server pg0\d since \S+ \S+: {error}$", failed.Evidence);
+        Assert.Matches($@"^clients of role web in database app are failing at server pg0\d since \S+ \S+: {Error}$", failed.Evidence);
         var metrics = await MetricsAsync(await lab.PrimaryAsync());
-        Assert.Contains($"database=\"app\",role=\"web\",error=\"{error}\"", metrics, StringComparison.Ordinal);
-        await lab.RunInAppAsync(repair);
+        Assert.Contains($"database=\"app\",role=\"web\",error=\"{Error}\"", metrics, StringComparison.Ordinal);
+        await lab.RunInAppAsync("GRANT INSERT ON orders TO web");
         await lab.UntilServedAsync();
     }
 

@@ -24,6 +24,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
     private const int LeastPerSecond = 200;
 
     private const int Streams = 200;
+    private const int Upgrades = 20;
 
     // The log entry "Closing N streams that are still open after S s".
     private const string ClosingStreamsEvent = "\"EventId\":5021,";
@@ -37,13 +38,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public Task Three_upgrades_under_load_fail_no_connection() => UpgradeAsync(3);
-
-    [Fact(Explicit = true)]
-    [Trait("Run", "soak")]
-    public Task Twenty_upgrades_under_load_fail_no_connection() => UpgradeAsync(20);
-
-    private async Task UpgradeAsync(int upgrades)
+    public async Task Twenty_upgrades_under_load_fail_no_connection()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -62,7 +57,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
         {
             await Poll.UntilAsync("all streams are open", () => watchers.All(w => w.Opened == 1 || w.Failure is not null));
             load.Start();
-            for (var i = 1; i <= upgrades; i++)
+            for (var i = 1; i <= Upgrades; i++)
             {
                 var name = "agent-" + primary;
                 var old = lab.Process(name);
@@ -96,7 +91,7 @@ public sealed class AgentLoadTests(UpgradeLab lab) : IClassFixture<UpgradeLab>
             }
 
             TestContext.Current.SendDiagnosticMessage(
-                $"{upgrades} upgrades: {load}, {load.Failures.Count} failed; {Streams} streams, {watchers.Sum(w => w.Ended.Count)} ended "
+                $"{Upgrades} upgrades: {load}, {load.Failures.Count} failed; {Streams} streams, {watchers.Sum(w => w.Ended.Count)} ended "
                     + $"at a deadline, at most {longestDrain.TotalSeconds:0.0} s after the successor's start, "
                     + $"{watchers.Count(w => w.Failure is not null)} otherwise; nobody accepted for "
                     + $"{string.Join(", ", lab.Gaps("agent-" + primary).Select(g => $"{g.TotalMilliseconds:0}"))} ms");

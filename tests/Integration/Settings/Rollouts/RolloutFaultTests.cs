@@ -17,10 +17,11 @@ public sealed class RolloutFaultTests(SettingsLab lab)
 
     // The steps of an increase: 3 and 4 apply, 5 and 7 restart a standby, 11 pauses, 12 restarts the primary, 15 verifies, 16 accepts.
     public static TheoryData<string, int> Interruptions =>
-        new MatrixTheoryData<string, int>(["client", "agent", "primary"], [3, 4, 5, 7, 11, 12, 15, 16])
-            .InSoakExcept(("client", 4), ("agent", 12), ("primary", 7));
+        new MatrixTheoryData<string, int>(["agent", "primary"], [3, 4, 5, 7, 11, 12, 15, 16]).InSoakExcept(("agent", 12), ("primary", 7));
 
+    // The agent runs the rollout, so the step at which its client is killed makes no difference.
     [Theory]
+    [InlineData("client", 4)]
     [MemberData(nameof(Interruptions))]
     public async Task A_rollout_converges_after_a_process_is_killed_at_a_step(string victim, int step)
     {

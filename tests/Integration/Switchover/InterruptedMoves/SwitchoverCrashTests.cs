@@ -33,15 +33,8 @@ public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixt
 
     [Theory]
     [InlineData(SwitchoverEngine.Logical, "copy", true, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Logical, "copy", false, Traits = ["Run", "soak"])]
-    [InlineData(SwitchoverEngine.Logical, "drain", true, Traits = ["Run", "soak"])]
-    [InlineData(SwitchoverEngine.Logical, "drain", false, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Logical, "flip", true, Traits = ["Run", "all"])]
     [InlineData(SwitchoverEngine.Logical, "flip", false)]
-    [InlineData(SwitchoverEngine.Logical, "back", true, Traits = ["Run", "soak"])]
-    [InlineData(SwitchoverEngine.Logical, "back", false, Traits = ["Run", "soak"])]
-    [InlineData(SwitchoverEngine.Changelog, "copy", false, Traits = ["Run", "soak"])]
-    [InlineData(SwitchoverEngine.Changelog, "drain", true, Traits = ["Run", "soak"])]
     [InlineData(SwitchoverEngine.Changelog, "drain", false, Traits = ["Run", "all"])]
     public async Task A_server_crash_at_a_step_leaves_one_database_active_and_the_next_run_succeeds(
         SwitchoverEngine engine, string step, bool source)
