@@ -35,6 +35,12 @@ bed wipe pg04
 $seen.StartLimitsBefore = Get-StartLimit
 $seen.Updated = Measure-Task { Update-PgCluster }
 $seen.StartLimits = Get-StartLimit
+
+# Version 0.2.0 left the default log_line_prefix. Follow the remedy of the warning.
+if ((Get-Problem) -match 'log_line_prefix') {
+    $null = Set-PgClusterSetting log_line_prefix '%m [%p] %q%u@%d %e '
+    Wait-Until { -not ((Get-Problem) -match 'log_line_prefix') } 'the agents use the new prefix'
+}
 $seen.StoreRoles = "$((Test-PgCluster -Check StoreRoles -Detailed).Status)"
 $seen.ReaderAfter = Get-ReaderAccess
 $seen.Versions = (Get-PgClusterNode).AgentVersion
