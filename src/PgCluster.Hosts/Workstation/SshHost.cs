@@ -12,7 +12,12 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
     private const int SshFailure = 255;
 
     // Only one script at a time may change a host. A run that was interrupted may have left its script running.
-    private const string Exclusive = "flock --close /run/pgcluster-setup.lock";
+    private const string LockFile = "/run/pgcluster-setup.lock";
+    private const string Exclusive = $"flock --close {LockFile}";
+
+    // A survey waits for such a script, because a plan from its half-finished state would be wrong by the time that it runs. The wait is
+    // limited, because a host whose survey times out counts as down.
+    private const string WaitForScript = $"[ ! -e {LockFile} ] || flock --shared --timeout 90 {LockFile} true || true\n";
 
     /// <summary>Inspects the host without changing it.</summary>
     /// <param name="script">The surveys of <see cref="HostScripts"/>.</param>
@@ -29,7 +34,7 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
                     : new(target, login.Output, askedAt) { Unprivileged = Cause(login) };
             }
 
-            var survey = await SendAsync(AsRoot("sh -e"), Whole(script), SurveyTimeout, cancellationToken);
+            var survey = await SendAsync(AsRoot("sh -e"), Whole(WaitForScript + script), SurveyTimeout, cancellationToken);
             return new(target, login.Output + survey.Output, askedAt) { Unreachable = survey.ExitCode == 0 ? null : Cause(survey) };
         }
         catch (PgClusterException e) when (e.Reason == Reason.StepTimeout)
