@@ -13,7 +13,7 @@ internal sealed partial class Exclusions
     // The servers that an operator has declared down, each with the time for which its agent has reached etcd again.
     private readonly Dictionary<Postmaster, Streak> _declaredDown = [];
     private readonly HashSet<Postmaster> _startedByOthers = [];
-    private (Postmaster Server, TimeSpan Until)? _startedManually;
+    private (Postmaster Server, string Term, TimeSpan Until)? _startedManually;
     private (IReadOnlyList<Node> Nodes, TimeSpan Until) _replacedSite = ([], TimeSpan.Zero);
 
     /// <summary>How long the current agent of each node has been running.</summary>
@@ -29,11 +29,12 @@ internal sealed partial class Exclusions
 
     /// <summary>True if the last leader may accept writes, although it has released its lease.</summary>
     public bool MayPrecedeLease(Node node) => Apply(
-        Exclusion.StartedBeforeItsLease, _startedManually is var (server, until) && server == node.Server.Postmaster && World.Now < until);
+        Exclusion.StartedBeforeItsLease,
+        _startedManually is var (server, _, until) && server == node.Server.Postmaster && World.Now < until);
 
     /// <summary>An operator has started a server that was stopped.</summary>
     public void OnStartedManually(Postmaster server) =>
-        _startedManually = cluster.LastLeader!.Unguarded ? (server, World.Now + Seconds(10)) : null;
+        _startedManually = cluster.LastLeader is { Unguarded: true } last ? (server, last.Term, World.Now + Seconds(10)) : null;
 
     /// <summary>Another program has started a former primary, or is promoting a standby.</summary>
     public void OnMadePrimaryByOthers(Postmaster server) => _startedByOthers.Add(server);
@@ -99,7 +100,8 @@ internal sealed partial class Exclusions
             _startedByOthers.RemoveWhere(server => Agents[cluster[server.Server.Name]].Length > AgentReaction);
         }
 
-        if (cluster.Records.Leader is not null)
+        // The start can precede the release of the old lease, so only a new term ends the exclusion.
+        if (_startedManually is var (_, term, _) && cluster.LastLeader?.Term != term)
         {
             _startedManually = null;
         }

@@ -70,6 +70,9 @@ internal static class Maintenance
         var id = $"scheduled-{scene.World.Now.Ticks}";
         var oldPostmaster = cluster.Primary?.Server.Postmaster;
         var isFailover = !cluster.Setup.ListOnPrimaryOnly && scene.Dice.Chance(0.6);
+
+        // A site with one node has no other target.
+        var changesSite = isFailover && cluster.Config.HasSites && (cluster.Active.Count == 1 || scene.Dice.Chance(0.5));
         var operation = new ScheduledOperation
         {
             Cluster = cluster.Config.Name,
@@ -77,7 +80,7 @@ internal static class Maintenance
             Kind = isFailover ? OperationKinds.Failover : OperationKinds.Restart,
             At = scene.World.Outside.Clock.GetUtcNow() + scene.Dice.Between(Seconds(1), Seconds(8)),
             From = isFailover ? cluster.LastLeader!.Node : null,
-            Site = isFailover && cluster.Config.HasSites && scene.Dice.Chance(0.5) ? cluster.Remote.FirstOrDefault()?.Site : null,
+            Site = changesSite ? cluster.Remote.FirstOrDefault()?.Site : null,
         };
         cluster.Exclusions.OnRequested(id, new() { Site = operation.Site });
         await cluster.Operator.RunAsync(
