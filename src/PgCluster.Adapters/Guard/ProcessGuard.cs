@@ -25,6 +25,10 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
     private string _path;
     private bool _watchdogRequired;
 
+    // The deadline of a software watchdog that has died while its server kept running; 0 for none. It is not in the file, because the next
+    // software watchdog would then kill a server for which this agent can acquire the lease again.
+    private long _abandonedDeadline;
+
     /// <summary>Opens the shared file of a data directory. Does not start the process.</summary>
     /// <param name="command">
     /// The program that runs <see cref="SoftwareWatchdogLoop"/>, and the arguments that precede the data directory.
@@ -62,9 +66,10 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
                 e);
         }
 
-        // A deadline without a running software watchdog is left over from before a reboot.
+        // A deadline without a running software watchdog is left over from before a reboot, unless its server is still running.
         if (!_file.Guard.IsRunning)
         {
+            _abandonedDeadline = _file.Postmaster.IsRunning ? _file.Deadline : 0;
             _file.Deadline = 0;
             _file.FreezeDeadline = 0;
             _file.Note = "";
@@ -86,6 +91,15 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
     }
 
     public bool IsArmed => _file.Deadline > 0;
+
+    public TimeSpan? UntilDeadline
+    {
+        get
+        {
+            var deadline = Math.Max(_file.Deadline, _abandonedDeadline);
+            return deadline > 0 ? TimeSpan.FromTicks((deadline - BootClock.NowNanoseconds) / TimeSpan.NanosecondsPerTick) : null;
+        }
+    }
 
     public string Note { get => _file.Note; set => _file.Note = value; }
 
@@ -136,7 +150,11 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
 
     public void FreezeAfter(TimeSpan? fromNow) => _file.FreezeDeadline = fromNow is { } left ? DeadlineIn(left) : 0;
 
-    public void Disarm() => _file.Deadline = 0;
+    public void Disarm()
+    {
+        _file.Deadline = 0;
+        _abandonedDeadline = 0;
+    }
 
     /// <summary>Closes the shared file. The software watchdog keeps running.</summary>
     public void Dispose()

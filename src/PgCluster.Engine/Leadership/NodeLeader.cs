@@ -26,7 +26,9 @@ internal sealed class NodeLeader(
         var admission = await acquisition.AdmitAsync(new(node.Self.Name, claim, status, state), cancellationToken);
         if (admission.AwaitsFindings)
         {
-            var missingWal = await startCheck.CompareWithStoreAsync(status, state.LastLeader, cancellationToken);
+            var missingWal = claim == LeaseClaim.Completion
+                ? await startCheck.FindEarlierPromotionAsync(status, state.LastLeader!, cancellationToken)
+                : await startCheck.CompareWithStoreAsync(status, state.LastLeader, cancellationToken);
             var findings = new PeerFindings(missingWal, CannotLead: null, LastLeaderSighting: null);
             admission = await acquisition.AdmitAsync(admission.Request with { Findings = findings }, cancellationToken);
         }

@@ -49,6 +49,15 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
         return Compare(server, last, answers, isOutdated ? PrimaryStartRule.Unheard(node.Self.Name, node.Config, answers) : null);
     }
 
+    /// <summary>Asks the other nodes before a standby completes its promotion. Returns the objection, or null.</summary>
+    public async Task<string?> FindEarlierPromotionAsync(PostgresStatus standby, LastLeader last, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(node.Config.Health.ProbeTimeout, node.Time, cancellationToken);
+        var answers = await Task.WhenAll(node.Others.Select(name => AskAsync(name, limit.Token)));
+        var reports = await node.Store.GetReportsAsync(cancellationToken);
+        return PrimaryStartRule.EarlierPromotion(standby, last, answers.OfType<NodeReport>().Concat(reports));
+    }
+
     /// <summary>
     /// Polls a node until its report includes all of its WAL. On cancellation, returns its latest report; null if it never responded.
     /// </summary>

@@ -21,6 +21,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private readonly StandbyLease _standbyLease;
     private readonly LeaseGrant _grant;
     private readonly TermContinuation _continuation;
+    private readonly InheritedDeadline _inheritedDeadline;
     private readonly LeaseRevocation _revocation;
     private readonly AutomaticFailover _failover;
     private readonly SituationTracker _situation;
@@ -62,6 +63,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         _standbyLease = new StandbyLease(_node, leader, guard, logger);
         _grant = new LeaseGrant(config.Leader.Ttl, _node.Notes, time);
         _continuation = new TermContinuation(_node, failsafe, _standbyLease, guard);
+        _inheritedDeadline = new InheritedDeadline(_node, stepDown, guard);
         _revocation = new LeaseRevocation(_node, _grant, logger);
         _failover = new AutomaticFailover(_node, stepDown, start, recovery, election, promotion);
         _situation = new SituationTracker(_node, fitness, _standbyLease, _failover);
@@ -131,6 +133,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 // Record heartbeats as they arrive. A round would see them late.
                 Node.Watch(StoreKeys.LeaderHeartbeat, seen => OnHeartbeat(seen.After?.ModRevision ?? 0)),
                 ("standby lease", _standbyLease.RunAsync), ("lease revocation", _revocation.RunAsync),
+                ("inherited deadline", _inheritedDeadline.RunAsync),
                 ("backend crashes", WatchBackendsAsync), ("postmaster exit", WatchProcessAsync),
                 ("pooler connections", _node.Contacts.RunAsync), ("roles", _roles.RunAsync),
                 ("application trial", stop => _node.Serving.RunAsync(_node, stop)),

@@ -9,6 +9,12 @@ internal interface ISoftwareWatchdog
     /// <summary>True while a deadline is set, including one set by a previous agent.</summary>
     bool IsArmed { get; }
 
+    /// <summary>
+    /// The time until the deadline, which is negative once it has passed; null for none. Unlike <see cref="IsArmed"/>, it includes the
+    /// deadline of a watchdog that died before this agent started, and left its server running.
+    /// </summary>
+    TimeSpan? UntilDeadline { get; }
+
     /// <summary>True while a watchdog runs that obeys <see cref="FreezeAfter"/>. One from an older version does not.</summary>
     bool CanFreeze { get; }
 

@@ -43,6 +43,8 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public bool IsArmed { get; private set; }
 
+    public TimeSpan? UntilDeadline => IsArmed ? _killAt - _server.World.Now : null;
+
     public bool IsKilled { get; private set; }
 
     public string Note { get; set; } = "";

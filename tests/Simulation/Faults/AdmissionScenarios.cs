@@ -42,6 +42,8 @@ internal static class AdmissionScenarios
         new(Shipped, new("standbys-reloaded-without-etcd", ReloadStandbysAsync)),
         new(Shipped, Catalogue.Named("agents-restarted-without-etcd")) { IsDrill = true },
         new(Shipped.With(new() { Failsafe = true }), new("isolated-leader-restarts-its-agent", RestartIsolatedAsync)),
+        new(Shipped, new("isolated-agent-restarts-beside-a-stalled-watchdog", RestartBesideStalledWatchdogAsync)),
+        new(Shipped, new("disk-reverts-to-before-a-promotion", RevertPromotionAsync) { DestroysState = true }),
         new(Shipped, new("maintenance-mode-begins-during-an-election", SuspendDuringElectionAsync)),
         new(Shipped, new("disk-lost-in-maintenance-mode", LoseDiskInMaintenanceAsync) { DestroysState = true }),
     ];
@@ -286,6 +288,38 @@ internal static class AdmissionScenarios
             await scene.WaitAsync(Seconds(10), Seconds(11));
         });
     }
+
+    /// <summary>The new agent cannot learn from etcd that its server was replaced. Only the watchdog's deadline tells it.</summary>
+    private static Task RestartBesideStalledWatchdogAsync(Scene scene) => scene.WhileAsync("isolated", async () =>
+    {
+        scene.Victim.Guard.Stall();
+        scene.Victim.Agent!.Process.Kill();
+        await scene.WaitAsync(Seconds(4), Seconds(20));
+        scene.Victim.StartAgent();
+        await scene.WaitAsync(Seconds(20), Seconds(21));
+        scene.Victim.Guard.Continue();
+    });
+
+    /// <summary>
+    /// The successor has commits on its new timeline, but no position in etcd yet. It reboots within its lease, with the disk with which it
+    /// was elected.
+    /// </summary>
+    private static Task RevertPromotionAsync(Scene scene) => HostFaults.WhileOffAsync(scene.Victim, async () =>
+    {
+        var cluster = scene.Cluster;
+        await scene.UntilAsync(() => cluster.LastLeader!.Node != scene.Victim.Name);
+        var successor = cluster[cluster.LastLeader!.Node];
+        var elected = successor.Server.Files with { };
+        var electedAt = scene.World.Now;
+        await scene.UntilAsync(() => cluster.Ledger.LatestAt > electedAt);
+        await HostFaults.WhileOffAsync(successor, async () =>
+        {
+            cluster.Exclusions.OnWalLost(successor);
+            successor.Server.Disk.Files = elected;
+            await scene.WaitAsync(Seconds(1), Seconds(2));
+        });
+        await scene.HoldAsync();
+    });
 
     private static Task RestartIsolatedAsync(Scene scene) => scene.WhileAsync("isolated", async () =>
     {

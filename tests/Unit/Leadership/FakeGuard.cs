@@ -17,6 +17,8 @@ internal sealed class FakeGuard(TimeProvider time) : ISoftwareWatchdog
 
     public bool IsArmed => Deadline is not null;
 
+    public TimeSpan? UntilDeadline => Deadline - time.GetElapsedTime(_began);
+
     public string Note { get; set; } = "";
 
     public bool CanFreeze => true;

@@ -62,6 +62,8 @@ public sealed class LeaseAdmissionTests
     [InlineData("checkpoint-missing data_loss", "Resumption Election Force")]
     [InlineData("checkpoint-missing old-leader", "Resumption Election Transfer Force")]
     [InlineData("no-findings data_loss", "Resumption Transfer")]
+    [InlineData("was-leader lacks-wal", "")]
+    [InlineData("was-leader no-findings", "Resumption Transfer")]
     [InlineData("no-findings primary stopped", "")]
     [InlineData("no-findings primary running", "Resumption")]
     public void Only_these_claims_are_admitted(string facts, string admitted) => Assert.Equal(

@@ -45,6 +45,23 @@ public sealed class PrimaryStartRuleTests
         Assert.Null(Objection(null, other with { Postgres = other.Postgres with { SystemIdentifier = "of another cluster" } }));
     }
 
+    [Theory]
+    [InlineData("pg02", 2, true)]
+    [InlineData("pg02", 3, false)]
+
+    // The node's own report is from its earlier agent, and a manually promoted node has a timeline of its own.
+    [InlineData("pg01", 2, true)]
+    [InlineData("pg02", 4, true)]
+    public void A_promotion_is_not_completed_if_another_node_has_its_timeline(string name, int timeline, bool completes)
+    {
+        var chosen = new LastLeader("pg01", 3, "t", new Lsn(100));
+        var report = new NodeReport(name, Server with { Timeline = timeline, Lsn = new Lsn(900) }, "1", default);
+        var foreign = report with { Postgres = report.Postgres with { SystemIdentifier = "of another cluster" } };
+
+        Assert.Equal(completes, PrimaryStartRule.EarlierPromotion(Server, chosen, [report]) is null);
+        Assert.Null(PrimaryStartRule.EarlierPromotion(Server, chosen, [foreign]));
+    }
+
     [Fact]
     public void A_new_term_of_the_same_server_keeps_the_recorded_positions()
     {

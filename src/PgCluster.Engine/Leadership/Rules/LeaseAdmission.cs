@@ -33,7 +33,7 @@ internal sealed class LeaseAdmission
             ?? Refuse(Reason.TargetNotEligible, DataIsCurrent() ?? CanBeFenced() ?? request.Findings?.CannotLead)
             ?? Refuse(Reason.OldPrimaryStillRunning, LastLeaderHasStopped());
         var isStoppedPrimary = Server.Role == NodeRole.Primary && Server.PostmasterPid == 0;
-        var mayLackWal = Claim is LeaseClaim.Election or LeaseClaim.Force || isStoppedPrimary;
+        var mayLackWal = Claim is LeaseClaim.Election or LeaseClaim.Force or LeaseClaim.Completion || isStoppedPrimary;
         AwaitsFindings = obstacle is null && mayLackWal && request.Findings is null;
         Refusal = obstacle ?? Refuse(Reason.DataLossNotAllowed, NoWalIsMissing());
         Assertion.Holds(Refusal is not null || !AwaitsFindings);

@@ -41,6 +41,18 @@ internal static class PrimaryStartRule
             position.IsAheadOf(WalPosition.Of(server)) && (position.Timeline > server.Timeline || !walReaches(position.Lsn));
     }
 
+    /// <summary>
+    /// Objects to the completion of a promotion if another node is already on its timeline. The standby was then promoted before, and its
+    /// disk has reverted before it could record a position in etcd.
+    /// </summary>
+    /// <param name="last">The record that the standby wrote when it was chosen.</param>
+    public static string? EarlierPromotion(PostgresStatus standby, LastLeader last, IEnumerable<NodeReport> reports)
+    {
+        var follower = reports.Where(report => report.Name != last.Node && report.Postgres.SystemIdentifier == standby.SystemIdentifier)
+            .FirstOrDefault(report => report.Postgres.Timeline == last.Timeline);
+        return follower is null ? null : $"{follower.Name} is on its new timeline (the data directory was reverted to an older state)";
+    }
+
     /// <summary>The reports that can show newer WAL. Where histories have forked, the recorded leader's history counts.</summary>
     public static IEnumerable<NodeReport> WithoutForks(IReadOnlyList<NodeReport> reports, LastLeader? last, bool recordsAreOutdated)
     {
