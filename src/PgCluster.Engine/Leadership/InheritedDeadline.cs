@@ -12,7 +12,10 @@ internal sealed class InheritedDeadline(NodeContext node, NodeStepDown stepDown,
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan StoreTimeout = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Margin = TimeSpan.FromMilliseconds(300);
+
+    // The times before the deadline at which etcd is asked, and at which the server is stopped.
+    private static readonly TimeSpan AskWithin = TimeSpan.FromMilliseconds(1300);
+    private static readonly TimeSpan StopWithin = TimeSpan.FromMilliseconds(400);
 
     private bool MayWriteWithoutLease
     {
@@ -24,28 +27,36 @@ internal sealed class InheritedDeadline(NodeContext node, NodeStepDown stepDown,
         }
     }
 
-    private bool IsNear => guard.UntilDeadline < StoreTimeout + Margin;
-
     /// <summary>Returns when the deadline no longer matters, or the server is stopped.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        while (guard.UntilDeadline is not null && MayWriteWithoutLease)
+        while (guard.UntilDeadline is { } left && MayWriteWithoutLease)
         {
-            if (!IsNear)
-            {
-                await Task.Delay(PollInterval, node.Time, cancellationToken);
-                continue;
-            }
+            var isCutOff = left < AskWithin && !await node.StoreAnswersAsync(StoreTimeout, cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
 
-            // Wait for the whole timeout even if etcd refuses at once, because the other agents can still confirm the term.
-            var storeAnswers = node.StoreAnswersAsync(StoreTimeout, cancellationToken);
-            await Task.Delay(StoreTimeout, node.Time, cancellationToken);
-            if (!await storeAnswers && IsNear && MayWriteWithoutLease)
+            // Meanwhile, the other agents may have confirmed the term, or the previous agent may have extended the deadline.
+            if (isCutOff && guard.UntilDeadline < StopWithin && MayWriteWithoutLease)
             {
-                NodeLog.SteppingDown(node.Logger, Why);
-                await stepDown.KillAndReleaseAsync(Why, cancellationToken);
+                await StopAsync(cancellationToken);
                 return;
             }
+
+            await Task.Delay(PollInterval, node.Time, cancellationToken);
+        }
+    }
+
+    private async Task StopAsync(CancellationToken cancellationToken)
+    {
+        NodeLog.SteppingDown(node.Logger, Why);
+        try
+        {
+            await stepDown.KillAndReleaseAsync(Why, cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            // A term that was confirmed during the kill cannot be released without etcd.
+            node.LogFailure(e);
         }
     }
 }

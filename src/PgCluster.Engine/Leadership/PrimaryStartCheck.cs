@@ -52,7 +52,8 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
     /// <summary>Asks the other nodes before a standby completes its promotion. Returns the objection, or null.</summary>
     public async Task<string?> FindEarlierPromotionAsync(PostgresStatus standby, LastLeader last, CancellationToken cancellationToken)
     {
-        using var limit = new TimeLimit(node.Config.Health.ProbeTimeout, node.Time, cancellationToken);
+        // The old primary's agent may be down, and the previous agent's lease is running out.
+        using var limit = new TimeLimit(node.Config.Leader.Ttl / 10, node.Time, cancellationToken);
         var answers = await Task.WhenAll(node.Others.Select(name => AskAsync(name, limit.Token)));
         var reports = await node.Store.GetReportsAsync(cancellationToken);
         return PrimaryStartRule.EarlierPromotion(standby, last, answers.OfType<NodeReport>().Concat(reports));
