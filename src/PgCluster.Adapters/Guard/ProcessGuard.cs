@@ -25,10 +25,6 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
     private string _path;
     private bool _watchdogRequired;
 
-    // The deadline of a software watchdog that has died while its server kept running; 0 for none. It is not in the file, because the next
-    // software watchdog would then kill a server for which this agent can acquire the lease again.
-    private long _abandonedDeadline;
-
     /// <summary>Opens the shared file of a data directory. Does not start the process.</summary>
     /// <param name="command">
     /// The program that runs <see cref="SoftwareWatchdogLoop"/>, and the arguments that precede the data directory.
@@ -69,8 +65,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         // A deadline without a running software watchdog is left over from before a reboot, unless its server is still running.
         if (!_file.Guard.IsRunning)
         {
-            _abandonedDeadline = _file.Postmaster.IsRunning ? _file.Deadline : 0;
-            _file.Deadline = 0;
+            _file.AbandonDeadline();
             _file.FreezeDeadline = 0;
             _file.Note = "";
         }
@@ -96,7 +91,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
     {
         get
         {
-            var deadline = Math.Max(_file.Deadline, _abandonedDeadline);
+            var deadline = Math.Max(_file.Deadline, _file.AbandonedDeadline);
             return deadline > 0 ? TimeSpan.FromTicks((deadline - BootClock.NowNanoseconds) / TimeSpan.NanosecondsPerTick) : null;
         }
     }
@@ -150,11 +145,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
 
     public void FreezeAfter(TimeSpan? fromNow) => _file.FreezeDeadline = fromNow is { } left ? DeadlineIn(left) : 0;
 
-    public void Disarm()
-    {
-        _file.Deadline = 0;
-        _abandonedDeadline = 0;
-    }
+    public void Disarm() => _file.Disarm();
 
     /// <summary>Closes the shared file. The software watchdog keeps running.</summary>
     public void Dispose()

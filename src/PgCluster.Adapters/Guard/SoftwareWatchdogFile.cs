@@ -21,6 +21,9 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     private const int WatchdogMarginAt = 32;
     private const int WatchdogLimitAt = 40;
     private const int WatchdogDeviceAt = 64;
+    private const int AbandonedDeadlineAt = 480;
+    private const int AbandonedPidAt = 488;
+    private const int AbandonedStartTicksAt = 496;
     private const int FreezeDeadlineAt = 512;
     private const int FreezerPidAt = 520;
     private const int IsFrozenAt = 528;
@@ -53,6 +56,19 @@ internal sealed class SoftwareWatchdogFile : IDisposable
     {
         get => _view.ReadInt64(DeadlineAt);
         set => _view.Write(DeadlineAt, value);
+    }
+
+    /// <summary>
+    /// The last <see cref="Deadline"/> of a software watchdog that has died, for as long as its server keeps running; otherwise 0. Only
+    /// agents act on it, because the next software watchdog would kill a server for which an agent can acquire the lease again.
+    /// </summary>
+    internal long AbandonedDeadline
+    {
+        get
+        {
+            var server = new ProcessIdentity(_view.ReadInt32(AbandonedPidAt), _view.ReadInt64(AbandonedStartTicksAt));
+            return server.IsRunning ? _view.ReadInt64(AbandonedDeadlineAt) : 0;
+        }
     }
 
     /// <summary>The <see cref="BootClock"/> time, in nanoseconds, from which the server is frozen; 0 for never.</summary>
@@ -249,6 +265,26 @@ internal sealed class SoftwareWatchdogFile : IDisposable
         _view.Write(CurrentPidAt, guard.Pid);
         Postmaster = default;
         Guard = guard;
+    }
+
+    /// <summary>Turns the deadline of a software watchdog that has died into the <see cref="AbandonedDeadline"/>.</summary>
+    internal void AbandonDeadline()
+    {
+        if (Deadline > 0 && Postmaster is { IsRunning: true } server)
+        {
+            _view.Write(AbandonedDeadlineAt, Deadline);
+            _view.Write(AbandonedStartTicksAt, server.StartTicks);
+            _view.Write(AbandonedPidAt, server.Pid);
+        }
+
+        Deadline = 0;
+    }
+
+    /// <summary>Removes <see cref="Deadline"/> and <see cref="AbandonedDeadline"/>.</summary>
+    internal void Disarm()
+    {
+        Deadline = 0;
+        _view.Write(AbandonedDeadlineAt, 0L);
     }
 
     public void Dispose()

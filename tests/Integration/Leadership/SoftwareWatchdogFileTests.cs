@@ -33,6 +33,23 @@ public sealed class SoftwareWatchdogFileTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_deadline_of_a_dead_watchdog_passes_to_every_later_agent_until_one_disarms_it()
+    {
+        var original = await _lab.OpenAsync();
+        await original.ConfirmAsync(_lab.Postmaster.Pid, TestContext.Current.CancellationToken);
+        original.Arm(Never);
+        await _lab.ResetAsync();
+
+        var first = await _lab.OpenAsync();
+        var second = await _lab.OpenAsync();
+
+        Assert.False(second.IsArmed);
+        Assert.NotNull(second.UntilDeadline);
+        first.Disarm();
+        Assert.Null(second.UntilDeadline);
+    }
+
+    [Fact]
     [Trait("Run", "all")]
     public async Task After_an_upgrade_the_running_watchdog_gets_the_new_deadlines()
     {
