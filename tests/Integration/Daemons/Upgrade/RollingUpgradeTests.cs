@@ -53,6 +53,7 @@ public abstract class RollingUpgradeTests(ReleasedAgent released)
         {
             await using var meter = await lab.StartWritersAsync(2);
             await OperationSteps.ReloadAsync(lab, "agent-" + node, program: current);
+            await OperationSteps.ReloadAsync(lab, "proxy-" + node, program: current);
             await lab.WaitUntilLedAndSoundAsync();
             Assert.Empty((await meter.StopAsync(ClusterLab.Token)).Errors);
         }

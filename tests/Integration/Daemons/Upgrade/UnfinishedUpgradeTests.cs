@@ -32,6 +32,7 @@ public sealed class UnfinishedUpgradeTests(Release030 released) : IClassFixture<
                 foreach (var node in lab.Names.Reverse())
                 {
                     await OperationSteps.ReloadAsync(lab, "agent-" + node, program: current);
+                    await OperationSteps.ReloadAsync(lab, "proxy-" + node, program: current);
                 }
 
                 await lab.UntilHealthyAsync();

@@ -23,7 +23,8 @@ $tests = {
     }
 
     It 'return to three members of etcd after an interrupted repair' {
-        $seen.RepairKills | Should -Contain rebuild
+        # The host completes the rebuild even if the command is killed when it has sent that order.
+        @($seen.RepairKills)[0] | Should -BeIn order0, rebuild
         $seen.Members | Should -Be pg01, pg02, pg04
         $seen.Nodes | Should -Be pg01, pg02
     }
