@@ -22,6 +22,7 @@ public sealed class PrimaryAddressRuleTests
     [InlineData("hung", "confirmed had", "Hold")]
     [InlineData("primary", "had cut-off", "Withdraw")]
     [InlineData("stopped", "confirmed had", "Release")]
+    [InlineData("read-only", "confirmed had", "Release")]
     [InlineData("standby", "confirmed had", "Release")]
     [InlineData("standby", "confirmed", "Release")]
     [InlineData("not probed", "confirmed had", "Wait")]
@@ -71,6 +72,7 @@ public sealed class PrimaryAddressRuleTests
             "primary" => primary,
             "standby" => primary with { Role = NodeRole.Standby },
             "stopped" => primary with { State = NodeState.Stopped, PostmasterPid = 0 },
+            "read-only" => primary with { Deposed = true },
             "hung" => primary with { State = NodeState.Unknown },
             _ => null,
         };

@@ -90,7 +90,8 @@ internal static class PrimaryAddressRule
             return "its server is no longer the primary";
         }
 
-        var stillRunsAsPrimary = facts.HadAddress && server is { Role: NodeRole.Primary, PostmasterPid: > 0 };
+        // A deposed primary runs only read-only.
+        var stillRunsAsPrimary = facts.HadAddress && server is { Role: NodeRole.Primary, PostmasterPid: > 0, Deposed: false };
         return facts.LeaderTimeline is not null || stillRunsAsPrimary ? null : "it is not the leader";
     }
 
