@@ -159,8 +159,10 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
     internal static SynchronousList? Inherited(
         SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, SynchronousPolicyRecord? recorded)
     {
-        string[] others = [.. config.Nodes.Where(n => n.Name != self.Name && n.MayBeSynchronous).Select(n => n.Name)];
-        var isTooShort = present.Of(self.Name, 0).Members([.. config.Nodes.Select(n => n.Name)]).Count < present.Count;
+        string[] names = [.. config.Nodes.Select(n => n.Name)];
+        var listed = recorded?.Members(names) ?? [];
+        string[] others = [.. config.Nodes.Where(n => n.Name != self.Name && IsEligible(n)).Select(n => n.Name)];
+        var isTooShort = present.Of(self.Name, 0).Members(names).Count < present.Count;
         if (config.Synchronous.Mode != SynchronousMode.Manual)
         {
             return null;
@@ -179,6 +181,9 @@ internal sealed partial class SynchronousStandbyLoop(NodeContext node, Func<stri
         }
 
         return null;
+
+        // The operator's list may name a node that the agents would not choose, such as one with no_failover.
+        bool IsEligible(NodeConfig node) => node.MayBeSynchronous || (listed.Contains(node.Name) && !node.Cascades);
 
         // An inherited list must not make commits wait for the lost leader. A standby that only missed the vote is still expected.
         bool IsExpected(string node) => node != recorded!.Primary || isThere(node);

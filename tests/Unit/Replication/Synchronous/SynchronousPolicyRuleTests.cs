@@ -265,6 +265,24 @@ public sealed class SynchronousPolicyRuleTests
     }
 
     [Theory]
+    [InlineData("PG02 PG03", "ANY 1 (pg01, pg03)")]
+    [InlineData("pg02", "ANY 1 (pg01)")]
+    public void In_mode_manual_a_node_with_no_failover_stays_in_an_inherited_list(string recorded, string own)
+    {
+        string[] names = ["pg01", "pg02", "pg03"];
+        var nodes = names.Select(name => new NodeConfig
+        {
+            Name = name, Host = "h", Agent = new("h", 1), Http = new("h", 2), NoFailover = name == "pg03",
+        });
+        var config = new ClusterConfig { Name = "c", Nodes = [.. nodes] };
+
+        var list = SynchronousStandbyLoop.Inherited(
+            SynchronousList.None, config, config.Nodes[1], _ => true, new("pg01", 1, 1, [.. recorded.Split(' ')]));
+
+        Assert.Equal(own, Plain(list!));
+    }
+
+    [Theory]
     [InlineData("FIRST 1 (PG02, pg03)", "FIRST 1 (pg01, pg03)")]
     [InlineData("ANY 1 (pg01, pg02, pg03)", null)]
     [InlineData("ANY 1 (pg02, *)", null)]
