@@ -36,7 +36,7 @@ Describe 'The adoption of the Patroni cluster <Site>' -Tag Cluster, Soak -Skip:(
         It 'is preceded by a check that needs only the REST API' {
             $seen.Roles | Should -Be 'Primary Standby Standby'
             $seen.FirstChecks -match ' Failed: ' | Should -BeNullOrEmpty
-            $seen.FirstChecks -match '^SqlAccess Warning: ' | Should -HaveCount 1
+            $seen.FirstChecks -match '^SqlAccess Warning: ' | Should -HaveCount 3
         }
 
         It 'lists what it carries over and what it does not, and changes nothing in a dry run' {
