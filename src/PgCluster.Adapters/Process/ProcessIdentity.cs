@@ -76,9 +76,13 @@ internal readonly record struct ProcessIdentity(int Pid, long StartTicks)
     {
         var poll = new Posix.PollDescriptor { Descriptor = descriptor, Events = Posix.PollIn };
 
+        // A process is a zombie once its first thread has exited, but its other threads keep its files and ports open until poll wakes.
+        var mayBeAlive = ProcessStat.Read(Pid)?.StartTicks == StartTicks;
+
         // The end of the process wakes poll at once; the five seconds only bound how long this thread outlives a cancellation.
-        while (!cancellationToken.IsCancellationRequested && IsRunning && Posix.Poll(ref poll, 1, 5000) <= 0)
+        while (mayBeAlive && !cancellationToken.IsCancellationRequested && Posix.Poll(ref poll, 1, 5000) <= 0)
         {
+            mayBeAlive = IsRunning;
         }
 
         _ = Posix.Close(descriptor);
