@@ -45,8 +45,9 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
 
         LockStep();
 
-        // The step observes every node and may have to repeat that. A host that is down uses up the timeout each time.
-        RecheckStep(RecheckNodesAsync, extraTime: Options.HealthCheckTimeout * 2);
+        // Two steps observe every node and may have to repeat that. A host that is down uses up the timeout each time.
+        var observationTime = Options.HealthCheckTimeout * 2;
+        RecheckStep(RecheckNodesAsync, extraTime: observationTime);
         WaitStep();
         if (!isPgcm)
         {
@@ -65,7 +66,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             ? "wait until the other standbys"
             : $"start {from} as a standby if that is safe, and wait until all standbys";
         Step("settle", $"{whoStreams} stream from {target}",
-            standbys, Options.FollowTimeout, ct => SettleAsync(standbys, ct));
+            standbys, Options.FollowTimeout + observationTime, ct => SettleAsync(standbys, ct));
     }
 
     /// <summary>Reports Pacemaker's own simulation of the move.</summary>
