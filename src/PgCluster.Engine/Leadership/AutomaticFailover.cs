@@ -242,9 +242,10 @@ internal sealed class AutomaticFailover
             }
 
             var report = new FailoverReport(_node, ballot);
-            if (await _election.WinsAsync(ballot, report.Began, cancellationToken))
+            var wins = await _election.WinsAsync(ballot, report.Began, cancellationToken);
+            if (wins && !await PromoteWinnerAsync(ballot, lease, report, cancellationToken))
             {
-                await PromoteWinnerAsync(ballot, lease, report, cancellationToken);
+                await _election.AfterMissedLeaseAsync(ballot, cancellationToken);
             }
         }
         catch (PgClusterException e)
@@ -265,8 +266,8 @@ internal sealed class AutomaticFailover
         _node.Wake();
     }
 
-    /// <summary>Steps 5 to 8.</summary>
-    private async Task PromoteWinnerAsync(
+    /// <summary>Steps 5 to 8. Returns false if the lease was not acquired.</summary>
+    private async Task<bool> PromoteWinnerAsync(
         ElectionBallot ballot, EarlyLease lease, FailoverReport report, CancellationToken cancellationToken)
     {
         var lost = ballot.LastLeader!;
@@ -282,7 +283,7 @@ internal sealed class AutomaticFailover
             var standby = await _node.Server.ProbeAsync(cancellationToken);
             if (!await _promotion.TakeLeaseAsElectedAsync(ballot, hasExpired, decided, standby, lease, cancellationToken))
             {
-                return;
+                return false;
             }
 
             promotion = await _promotion.PromoteAndPublishAsync(decided, standby);
@@ -307,6 +308,7 @@ internal sealed class AutomaticFailover
 
         report.Resumed(await resuming);
         await report.WriteAsync(cancellationToken);
+        return true;
     }
 
     /// <summary>Applies a transition that concerns a silent leader. Returns the new phase; null if the state is unchanged.</summary>

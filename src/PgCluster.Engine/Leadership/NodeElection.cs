@@ -6,12 +6,16 @@ namespace PgCluster.Engine.Leadership;
 /// <summary>Holds this node's elections.</summary>
 internal sealed class NodeElection(NodeContext node, NodeVoter voter)
 {
+    // A winner can miss the lease through a race, and then tries again at once. More misses in one term have a lasting cause.
+    private const int ImmediateRetries = 2;
+
     // The winner needs time to acquire the lease, and repeated vote requests would only delay it.
     private static readonly TimeSpan ElectionInterval = TimeSpan.FromMilliseconds(500);
 
     // The lost term for which the history already records that no standby can be promoted.
     private string? _reportedTerm;
     private string? _loggedVerdict;
+    private (string? Term, int Count) _misses;
 
     /// <summary>Waits for this node's turn. Returns the ballot; null when no election may be held.</summary>
     public async Task<ElectionBallot?> OpenAsync(ClusterState state, CancellationToken cancellationToken)
@@ -64,6 +68,17 @@ internal sealed class NodeElection(NodeContext node, NodeVoter voter)
         }
 
         return true;
+    }
+
+    /// <summary>Called when this node has won, but has not acquired the lease. Waits until the next election is due.</summary>
+    public async Task AfterMissedLeaseAsync(ElectionBallot ballot, CancellationToken cancellationToken)
+    {
+        var term = ballot.LastLeader!.Term;
+        _misses = (term, _misses.Term == term ? _misses.Count + 1 : 1);
+        if (_misses.Count > ImmediateRetries)
+        {
+            await Task.Delay(ElectionInterval, node.Time, cancellationToken);
+        }
     }
 
     /// <summary>Waits until a silent leader's lease is over. Returns true if etcd has deleted its key meanwhile.</summary>

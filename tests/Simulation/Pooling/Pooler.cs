@@ -38,6 +38,9 @@ internal sealed class Pooler(SimulatedProcess process, Func<string, Server> find
         }
     }
 
+    /// <summary>How often this process has been paused.</summary>
+    public int Pauses { get; private set; }
+
     public void Reload() => Target = readFile();
 
     public void SetPaused(bool isPaused)
@@ -45,6 +48,7 @@ internal sealed class Pooler(SimulatedProcess process, Func<string, Server> find
         if (IsPaused != isPaused)
         {
             IsPaused = isPaused;
+            Pauses += isPaused ? 1 : 0;
             process.World.Trace?.Write(process.Name, isPaused ? "paused" : $"resumed, points to {Target}");
             Dispatch();
         }

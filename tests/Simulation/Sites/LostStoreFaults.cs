@@ -103,10 +103,16 @@ internal static class LostStoreFaults
             await scene.WaitAsync(Seconds(8), Seconds(9));
             await StoreMoves.HoldAsync(cluster, remote, reachable: []);
         });
+        var pausesBefore = CountPauses();
         await scene.WaitAsync(Seconds(50), Seconds(60));
         Require(scene, cluster.Primary is null, "a site has started during its replacement");
+
+        // Each election that a node wins pauses the poolers, although that node is then refused the lease.
+        Require(scene, CountPauses() - pausesBefore <= 2 * 60, "a winner repeats its election more than twice per second");
         await StoreMoves.ReplaceAsync(cluster, remote, []);
         await FailOverAsync(scene, remote[0].Site);
+
+        int CountPauses() => cluster.Poolers.Max(host => host.Pooler?.Pauses ?? 0);
     }
 
     /// <summary>Switches off the active site and freezes its etcd. etcd continues up to 20 s after the nodes have booted.</summary>
