@@ -15,6 +15,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
     private readonly StandbyLeaseTiming _configured = new(node.Config.Leader.StandbyLease);
     private readonly SilenceRecorder _silences = new(node, logger);
+    private readonly TaskCompletionSource _continued = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _sync = new();
     private readonly Dictionary<string, Task> _requests = [];
 
@@ -54,6 +55,11 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
         InDoubt,
     }
 
+    private bool IsConfigured => _configured.Length > TimeSpan.Zero;
+
+    // The timing of the loop. Without a configured lease, it runs only for that of a continued term.
+    private StandbyLeaseTiming Pace => IsConfigured ? _configured : _timing;
+
     private bool AwaitsHandoff => _handoffAt != long.MinValue && node.Time.GetElapsedTime(_handoffAt) < node.Config.Leader.Ttl;
 
     private bool IsNewlyPromoted => leader.PromotedAt is { } at && node.Time.GetElapsedTime(at) < node.Config.Health.FailoverTimeout;
@@ -70,9 +76,20 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
     /// <summary>Runs until cancelled. It then withdraws the lease, so that the server is not frozen while no agent runs.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        await MaintainAsync(() => _configured.Length > TimeSpan.Zero, cancellationToken);
+        if (IsConfigured)
+        {
+            await MaintainAsync(() => true, cancellationToken);
+        }
+        else
+        {
+            // The previous agent may have used the lease. A term that is continued from it needs renewals until the lease is withdrawn.
+            Retire();
+            await _continued.Task.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await MaintainAsync(() => _binding is not null, cancellationToken);
+        }
+
         Retire();
-        using var limit = new CancellationTokenSource(_configured.Length, node.Time);
+        using var limit = new CancellationTokenSource(Pace.Length, node.Time);
         await MaintainAsync(() => _binding is not null, limit.Token);
     }
 
@@ -89,6 +106,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
 
                 // Count the lease as expired, because this process has renewed no grant yet.
                 _renewedAt = node.Time.GetTimestamp() - (long)(_timing.Length.TotalSeconds * node.Time.TimestampFrequency);
+                _continued.TrySetResult();
             }
         }
     }
@@ -196,7 +214,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
             }
 
             // Do not wait out the interval after the last withdrawal, because a handoff waits for it.
-            var interval = Task.Delay(_configured.RenewalInterval, node.Time, cancellationToken);
+            var interval = Task.Delay(Pace.RenewalInterval, node.Time, cancellationToken);
             await Task.WhenAny(interval, changing);
             if (continues())
             {
@@ -312,7 +330,7 @@ internal sealed partial class StandbyLease(NodeContext node, NodeLeader leader, 
             // The request has failed without a timeout. If the host responds, its agent is only restarting, which is no silence of the
             // network. The health observers report a node that stays down.
             if (!limit.Token.IsCancellationRequested && _silences.IsOverdue
-                && await node.HostAnswersAsync(name, _configured.RenewalInterval, CancellationToken.None))
+                && await node.HostAnswersAsync(name, Pace.RenewalInterval, CancellationToken.None))
             {
                 _silences.Heard(sentAt, term: null, timing);
             }

@@ -40,6 +40,7 @@ internal static class AdmissionScenarios
         new(Shipped, new("primary-stopped-and-started", StopAndStartAsync)),
         new(Manual, new("restore-of-etcd-erases-a-promotion", ErasePromotionAsync) { DestroysState = true }),
         new(Shipped, new("standbys-reloaded-without-etcd", ReloadStandbysAsync)),
+        new(Shipped, new("standby-lease-turned-off-without-etcd", TurnOffStandbyLeaseAsync)),
         new(Shipped, Catalogue.Named("agents-restarted-without-etcd")) { IsDrill = true },
         new(Shipped.With(new() { Failsafe = true }), new("isolated-leader-restarts-its-agent", RestartIsolatedAsync)),
         new(Shipped, new("isolated-agent-restarts-beside-a-stalled-watchdog", RestartBesideStalledWatchdogAsync)),
@@ -357,6 +358,31 @@ internal static class AdmissionScenarios
             scene.World.Fail($"{Violation.NeedlessStop}: the primary accepts no writes after its standbys' agents were reloaded");
         }
     });
+
+    /// <summary>The new agent continues a term that has a standby lease, although its own file turns that lease off.</summary>
+    private static async Task TurnOffStandbyLeaseAsync(Scene scene)
+    {
+        var leader = scene.Victim;
+        await scene.WhileAsync("etcd-without-quorum", async () =>
+        {
+            await scene.WaitAsync(Seconds(4), Seconds(6));
+            leader.Configs.Add(leader.Config with { Leader = leader.Config.Leader with { StandbyLease = TimeSpan.Zero } });
+            leader.Agent!.Process.Kill();
+            leader.StartAgent();
+            await scene.WaitAsync(Seconds(12), Seconds(15));
+            if (leader.Server is not { AcceptsWrites: true, Postmaster.Process.IsFrozen: false })
+            {
+                scene.World.Fail($"{Violation.NeedlessStop}: the primary serves no client after its agent was restarted");
+            }
+        });
+
+        await scene.WaitAsync(Seconds(10), Seconds(12));
+        leader.Configs.Add(leader.Configs[0]);
+        if (!await leader.ReloadAgentAsync())
+        {
+            scene.World.Fail("the agent cannot be reloaded");
+        }
+    }
 
     /// <summary>An empty disk does not prove that the old server has stopped, so the cluster must call for an operator.</summary>
     private static Task LoseDiskInMaintenanceAsync(Scene scene) => scene.WhileAsync("cluster-suspended", async () =>
