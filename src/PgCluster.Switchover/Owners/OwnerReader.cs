@@ -111,7 +111,9 @@ internal static class OwnerReader
     {
         if (await BeginAsync(connection, cancellationToken).ConfigureAwait(false))
         {
-            await Sql.ExecuteAsync(connection, $"CREATE VIEW {View} AS {query}", cancellationToken).ConfigureAwait(false);
+            // The query would otherwise see the rows that an event trigger writes for this DDL, although they are never committed.
+            await Sql.ExecuteAsync(connection, $"{EventTriggers.DisableUntilRollback}; CREATE VIEW {View} AS {query}", cancellationToken)
+                .ConfigureAwait(false);
             var role = await CodeOwner.FindAsync(connection, View, cancellationToken).ConfigureAwait(false);
             await use($"(SELECT * FROM {View})", role).ConfigureAwait(false);
         }

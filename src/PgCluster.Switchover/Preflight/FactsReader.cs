@@ -113,15 +113,6 @@ internal static class FactsReader
     // ReplicaTriggers.Active supplies the FROM and WHERE clauses, with the trigger g, its table c and the schema n.
     private const string Triggers = $"SELECT n.nspname || '.' || c.relname || '.' || g.tgname FROM {ReplicaTriggers.Active} ORDER BY 1";
 
-    // The application's event triggers that fire in this session: those that are ENABLE ALWAYS, and those whose mode matches
-    // session_replication_role. The triggers of the move and of extensions are omitted.
-    private const string EventTriggers = $"""
-        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtname !~ '^{RefusalTriggers.Name}'
-          AND e.evtenabled IN ('A', CASE current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END::"char")
-          AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_event_trigger'::regclass AND d.objid = e.oid AND d.deptype = 'e')
-        ORDER BY 1
-        """;
-
     private const string Publications = """
         SELECT 'publication ' || pubname FROM pg_publication WHERE pubname NOT LIKE 'pgcluster%'
         UNION ALL SELECT 'subscription ' || subname FROM pg_subscription
@@ -418,7 +409,7 @@ internal static class FactsReader
                 : (await ListAsync(WorkerCode.Query(Tables), WorkerCode.Read).ConfigureAwait(false))[0],
             OrdinaryCode = options.NoOwner ? await NamesAsync(AdoptedCode.Objects).ConfigureAwait(false) : [],
             OidColumns = await NamesAsync(OidColumns).ConfigureAwait(false),
-            EventTriggers = await NamesAsync(EventTriggers).ConfigureAwait(false),
+            EventTriggers = await NamesAsync(EventTriggers.Firing).ConfigureAwait(false),
             ReplicaTriggers = await NamesAsync(Triggers).ConfigureAwait(false),
             Publications = await NamesAsync(Publications).ConfigureAwait(false),
             LongestTransaction = (await ListAsync(LongestTransaction, Transaction).ConfigureAwait(false)).FirstOrDefault(),

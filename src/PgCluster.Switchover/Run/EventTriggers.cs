@@ -8,6 +8,27 @@ namespace PgCluster.Switchover;
 /// </summary>
 internal static class EventTriggers
 {
+    /// <summary>
+    /// The names of the application's event triggers that fire in this session: those that are ENABLE ALWAYS, and those whose mode matches
+    /// session_replication_role. The triggers of the move and of extensions are omitted.
+    /// </summary>
+    internal const string Firing = $"""
+        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtname !~ '^{RefusalTriggers.Name}'
+          AND e.evtenabled IN ('A', CASE current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END::"char")
+          AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_event_trigger'::regclass AND d.objid = e.oid AND d.deptype = 'e')
+        ORDER BY 1
+        """;
+
+    /// <summary>
+    /// Disables the triggers of <see cref="Firing"/>, in a transaction that will be rolled back. If there are any, a second session waits
+    /// for that rollback. Only PostgreSQL 17 and later could turn them off without a lock.
+    /// </summary>
+    internal const string DisableUntilRollback = $"""
+        DO $disable$ DECLARE name text; BEGIN
+          FOR name IN {Firing} LOOP EXECUTE format('ALTER EVENT TRIGGER %I DISABLE', name); END LOOP;
+        END $disable$
+        """;
+
     private const string UndoTable = $"{CatalogReader.OwnSchema}.muted_event_triggers";
 
     // Mute and Restore are queries that return the statements to run. Mute alters the triggers before it creates the undo table, because
@@ -20,8 +41,7 @@ internal static class EventTriggers
         """;
 
     private const string Restore = $"""
-        SELECT concat(string_agg(format('ALTER EVENT TRIGGER %I ENABLE %s;', name, CASE WHEN always THEN 'ALWAYS' ELSE 'REPLICA' END), ''),
-          'DELETE FROM {UndoTable}')
+        SELECT string_agg(format('ALTER EVENT TRIGGER %I ENABLE %s;', name, CASE WHEN always THEN 'ALWAYS' ELSE 'REPLICA' END), '')
         FROM {UndoTable} JOIN pg_event_trigger ON evtname = name
         """;
 
@@ -30,9 +50,20 @@ internal static class EventTriggers
 
     internal static async Task RestoreAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        if (await Sql.HasTableAsync(connection, UndoTable, cancellationToken).ConfigureAwait(false))
+        if (await ReadRestoreAsync(connection, cancellationToken).ConfigureAwait(false) is { } statements)
         {
-            await Sql.ExecuteGeneratedAsync(connection, Restore, cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(connection, $"{statements} DELETE FROM {UndoTable}", cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>The statements that restore the muted triggers; null if none is muted.</summary>
+    internal static async Task<string?> ReadRestoreAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        if (!await Sql.HasTableAsync(connection, UndoTable, cancellationToken).ConfigureAwait(false))
+        {
+            return null;
+        }
+
+        return await Sql.ScalarAsync(connection, Restore, cancellationToken).ConfigureAwait(false);
     }
 }

@@ -21,6 +21,8 @@ internal sealed class MoveCleanup(Direction direction, SwitchoverLimits limits, 
                 return;
             }
 
+            // An earlier completion has restored the event triggers of the old database, which would reject their writes.
+            await Sql.OnAsync(Databases.Source, old => EventTriggers.MuteAsync(old, token), token).ConfigureAwait(false);
             var engine = direction.NewEngine(
                 definition.Engine, new SwitchoverCatalog([], []), definition.Options, RunLinks.Of(left.RunId!.Value, direction.IsReverse));
             await using var engineGuard = engine.ConfigureAwait(false);
@@ -43,9 +45,11 @@ internal sealed class MoveCleanup(Direction direction, SwitchoverLimits limits, 
                 // The old database rejects writes, except from a session with this setting.
                 await Sql.ExecuteAsync(old, $"BEGIN; SET LOCAL {SwitchoverSession.ApplyingSetting} = 'on'", token).ConfigureAwait(false);
                 await ReplicaTriggers.RestoreAsync(old, token).ConfigureAwait(false);
-                await EventTriggers.RestoreAsync(old, token).ConfigureAwait(false);
+
+                // The event triggers are restored last, because dropping the tables would fire them. One of those tables lists them.
+                var restore = await EventTriggers.ReadRestoreAsync(old, token).ConfigureAwait(false);
                 await SwitchoverObjects.DropWorkTablesAsync(old, token).ConfigureAwait(false);
-                await Sql.ExecuteAsync(old, "COMMIT", token).ConfigureAwait(false);
+                await Sql.ExecuteAsync(old, $"{restore} COMMIT", token).ConfigureAwait(false);
             }, token).ConfigureAwait(false);
         }, cancellationToken);
 

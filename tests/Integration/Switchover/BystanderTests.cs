@@ -65,7 +65,8 @@ public sealed class BystanderTests(PublishingServers servers)
     [Theory]
     [InlineData(SwitchoverEngine.Logical, "ENABLE")]
     [InlineData(SwitchoverEngine.Changelog, "ENABLE", Traits = ["Run", "soak"])]
-    [InlineData(SwitchoverEngine.Changelog, "ENABLE ALWAYS", Traits = ["Run", "soak"])]
+    [InlineData(SwitchoverEngine.Changelog, "ENABLE ALWAYS")]
+    [InlineData(SwitchoverEngine.Logical, "ENABLE ALWAYS", Traits = ["Run", "soak"])]
     public async Task The_statements_of_a_move_fire_no_event_trigger_of_the_application(SwitchoverEngine engine, string state)
     {
         await using var move = await Move.CreateAsync(servers, engine, Table + $"""
@@ -84,6 +85,10 @@ public sealed class BystanderTests(PublishingServers servers)
 
         // In the active database, an ENABLE ALWAYS trigger does fire for the move's statements. Preflight reports this.
         Assert.True(state == "ENABLE ALWAYS" || logged == """{"CREATE TABLE"}""", logged);
+
+        // Reverse replication does not advance the old database's sequence. The comparison of the dumps runs DDL there.
+        await move.CompleteAsync();
+        await move.OnTargetAsync("SELECT setval('ddl_log_id_seq', 1000)");
     }
 
     [Theory]
