@@ -141,7 +141,7 @@ internal sealed partial class ProcessGuard : ISoftwareWatchdog, IDisposable
         }
     }
 
-    public void Arm(TimeSpan fromNow) => _file.Deadline = DeadlineIn(fromNow);
+    public void Arm(TimeSpan fromNow) => _file.Arm(DeadlineIn(fromNow));
 
     public void FreezeAfter(TimeSpan? fromNow) => _file.FreezeDeadline = fromNow is { } left ? DeadlineIn(left) : 0;
 

@@ -280,12 +280,15 @@ internal sealed class SoftwareWatchdogFile : IDisposable
         Deadline = 0;
     }
 
-    /// <summary>Removes <see cref="Deadline"/> and <see cref="AbandonedDeadline"/>.</summary>
-    internal void Disarm()
+    /// <summary>Sets <see cref="Deadline"/>, which replaces an <see cref="AbandonedDeadline"/>.</summary>
+    internal void Arm(long deadline)
     {
-        Deadline = 0;
+        Deadline = deadline;
         _view.Write(AbandonedDeadlineAt, 0L);
     }
+
+    /// <summary>Removes <see cref="Deadline"/> and <see cref="AbandonedDeadline"/>.</summary>
+    internal void Disarm() => Arm(0);
 
     public void Dispose()
     {

@@ -4,12 +4,10 @@ namespace PgCluster.Engine.Leadership;
 
 /// <summary>
 /// Stops a primary before the deadline that the previous agent has left, because the software watchdog may be frozen or dead. It acts only
-/// if etcd does not respond. Otherwise a round acquires the lease, or stops the server.
+/// if etcd does not respond, or names another leader. Otherwise a round can still acquire the lease.
 /// </summary>
 internal sealed class InheritedDeadline(NodeContext node, NodeStepDown stepDown, ISoftwareWatchdog guard)
 {
-    private const string Why = "the leader lease of the previous agent is expiring, and etcd does not respond";
-
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan StoreTimeout = TimeSpan.FromSeconds(1);
 
@@ -30,15 +28,16 @@ internal sealed class InheritedDeadline(NodeContext node, NodeStepDown stepDown,
     /// <summary>Returns when the deadline no longer matters, or the server is stopped.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        while (guard.UntilDeadline is { } left && MayWriteWithoutLease)
+        // A standby does not end the loop, because the previous agent may have requested its promotion.
+        while (guard.UntilDeadline is { } left && !node.Lease.IsHeld)
         {
-            var isCutOff = left < AskWithin && !await node.StoreAnswersAsync(StoreTimeout, cancellationToken);
+            var danger = left < AskWithin && MayWriteWithoutLease ? await FindDangerAsync(cancellationToken) : null;
             cancellationToken.ThrowIfCancellationRequested();
 
             // Meanwhile, the other agents may have confirmed the term, or the previous agent may have extended the deadline.
-            if (isCutOff && guard.UntilDeadline < StopWithin && MayWriteWithoutLease)
+            if (danger is not null && guard.UntilDeadline < StopWithin && MayWriteWithoutLease)
             {
-                await StopAsync(cancellationToken);
+                await StopAsync($"the leader lease of the previous agent is expiring, and {danger}", cancellationToken);
                 return;
             }
 
@@ -46,12 +45,28 @@ internal sealed class InheritedDeadline(NodeContext node, NodeStepDown stepDown,
         }
     }
 
-    private async Task StopAsync(CancellationToken cancellationToken)
+    /// <summary>Why another node may be the leader; null if etcd names none.</summary>
+    /// <remarks>A round cannot be relied on to stop a replaced primary. While etcd is full, it fails before it gets that far.</remarks>
+    private async Task<string?> FindDangerAsync(CancellationToken cancellationToken)
     {
-        NodeLog.SteppingDown(node.Logger, Why);
+        using var limit = new TimeLimit(StoreTimeout, node.Time, cancellationToken);
         try
         {
-            await stepDown.KillAndReleaseAsync(Why, cancellationToken);
+            var leader = await node.Store.GetLeaderAsync(limit.Token);
+            return leader is null || leader.Node == node.Self.Name ? null : $"{leader.Node} has become the leader";
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            return "etcd does not respond";
+        }
+    }
+
+    private async Task StopAsync(string why, CancellationToken cancellationToken)
+    {
+        NodeLog.SteppingDown(node.Logger, why);
+        try
+        {
+            await stepDown.KillAndReleaseAsync(why, cancellationToken);
         }
         catch (PgClusterException e)
         {

@@ -108,8 +108,8 @@ internal sealed partial class LeaderLease(
         // Arm the watchdog before writing the key, because the server may accept writes as soon as the key exists. Do not extend an
         // existing deadline yet: it belongs to an earlier term, in which the server may still be running, and nothing else would stop that
         // server in time if the key is not written.
-        var wasArmed = guard.IsArmed;
-        if (hold.IsGuarded && !wasArmed)
+        var hadDeadline = guard.UntilDeadline is not null;
+        if (hold.IsGuarded && !hadDeadline)
         {
             guard.Arm(timing.KillAfter - time.GetElapsedTime(lease.RenewedAt));
         }
@@ -146,7 +146,7 @@ internal sealed partial class LeaderLease(
         }
 
         await lease.DisposeAsync();
-        if (!wasArmed)
+        if (!hadDeadline)
         {
             guard.Disarm();
         }

@@ -27,7 +27,7 @@ internal sealed class NodeLeader(
         if (admission.AwaitsFindings)
         {
             var missingWal = claim == LeaseClaim.Completion
-                ? await startCheck.FindEarlierPromotionAsync(status, state.LastLeader!, cancellationToken)
+                ? await startCheck.FindEarlierPromotionAsync(status, state, cancellationToken)
                 : await startCheck.CompareWithStoreAsync(status, state.LastLeader, cancellationToken);
             var findings = new PeerFindings(missingWal, CannotLead: null, LastLeaderSighting: null);
             admission = await acquisition.AdmitAsync(admission.Request with { Findings = findings }, cancellationToken);

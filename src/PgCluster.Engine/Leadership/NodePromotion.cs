@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Leadership;
 /// <summary>Acquires the leader lease for a standby and promotes it, in an automatic or a planned failover.</summary>
 internal sealed class NodePromotion(
     NodeContext node, LeaseAcquisition acquisition, NodeLeader leader, NodeElection election, NodeStepDown stepDown,
-    SynchronousStandbyLoop synchronous)
+    SynchronousStandbyLoop synchronous, PrimaryStartCheck startCheck)
 {
     /// <summary>Acquires the lease for the winner of an election. Returns false if it is not admitted, or etcd has changed.</summary>
     public async Task<bool> TakeLeaseAsElectedAsync(
@@ -15,10 +15,13 @@ internal sealed class NodePromotion(
     {
         // The votes have no objection if this node has won and need not fetch WAL first. Without findings, the admission is refused.
         var isReady = ballot.Verdict is { Source: null } verdict && verdict.Winner == node.Self.Name;
+
+        // The last leader needs no votes for its own commits, which it lacks if its disk has reverted to the time before its promotion.
+        var missingWal = isReady ? await startCheck.FindEarlierPromotionAsync(standby, ballot.State, cancellationToken) : null;
         var request = new LeaseRequest(node.Self.Name, LeaseClaim.Election, standby, ballot.State)
         {
             LeaderKeyHasExpired = leaderKeyHasExpired,
-            Findings = isReady ? new PeerFindings(MissingWal: null, CannotLead: null, LastLeaderSighting: null) : null,
+            Findings = isReady ? new PeerFindings(missingWal, CannotLead: null, LastLeaderSighting: null) : null,
         };
         return await acquisition.AdmitAsync(request, cancellationToken) is { Refusal: null } admission
             && await TakeLeaseAsync(admission, ballot.Voters, decided, lease, cancellationToken);

@@ -12,6 +12,9 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
 
     private string? _logged;
 
+    // When this agent first asked the other nodes about its unfinished promotion of that term.
+    private (string Term, long At)? _firstAsked;
+
     /// <summary>Compares the stopped server with the leader's record and the reports in etcd. Returns the objection, or null.</summary>
     public async Task<string?> CompareWithStoreAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
     {
@@ -49,14 +52,35 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
         return Compare(server, last, answers, isOutdated ? PrimaryStartRule.Unheard(node.Self.Name, node.Config, answers) : null);
     }
 
-    /// <summary>Asks the other nodes before a standby completes its promotion. Returns the objection, or null.</summary>
-    public async Task<string?> FindEarlierPromotionAsync(PostgresStatus standby, LastLeader last, CancellationToken cancellationToken)
+    /// <summary>
+    /// Asks the other nodes before a standby is promoted that has acquired the lease before. Returns the objection, or null. It objects
+    /// for failover.follow_timeout while a node is silent that may have confirmed a commit.
+    /// </summary>
+    public async Task<string?> FindEarlierPromotionAsync(PostgresStatus standby, ClusterState state, CancellationToken cancellationToken)
     {
+        if (state.LastLeader is not { Flushed: null } last || last.Node != node.Self.Name || standby.Timeline >= last.Timeline)
+        {
+            return null;
+        }
+
+        if (_firstAsked?.Term != last.Term)
+        {
+            _firstAsked = (last.Term, node.Time.GetTimestamp());
+        }
+
         // The old primary's agent may be down, and the previous agent's lease is running out.
         using var limit = new TimeLimit(node.Config.Leader.Ttl / 10, node.Time, cancellationToken);
-        var answers = await Task.WhenAll(node.Others.Select(name => AskAsync(name, limit.Token)));
+        var responses = await Task.WhenAll(node.Others.Select(name => AskAsync(name, limit.Token)));
+        NodeReport[] answers = [.. responses.OfType<NodeReport>()];
         var reports = await node.Store.GetReportsAsync(cancellationToken);
-        return PrimaryStartRule.EarlierPromotion(standby, last, answers.OfType<NodeReport>().Concat(reports));
+        var objection = PrimaryStartRule.EarlierPromotion(standby, last, answers.Concat(reports));
+        var hasWaitedEnough = node.Time.GetElapsedTime(_firstAsked.Value.At) >= node.Config.Failover.FollowTimeout;
+        if (objection is not null || hasWaitedEnough)
+        {
+            return objection;
+        }
+
+        return PrimaryStartRule.SilentFollowers(state.Synchronous, [.. node.Others], answers);
     }
 
     /// <summary>

@@ -58,7 +58,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         var election = new NodeElection(_node, voter);
         var leader = new NodeLeader(_node, acquisition, synchronous, check, stepDown, start);
         var recovery = new PrimaryRecovery(_node, leader, stepDown, start, check);
-        var promotion = new NodePromotion(_node, acquisition, leader, election, stepDown, synchronous);
+        var promotion = new NodePromotion(_node, acquisition, leader, election, stepDown, synchronous, check);
         _node.Lease.RequestConfirmation = failsafe.RequestAsync;
         _standbyLease = new StandbyLease(_node, leader, guard, logger);
         _grant = new LeaseGrant(config.Leader.Ttl, _node.Notes, time);

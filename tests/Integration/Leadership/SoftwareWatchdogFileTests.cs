@@ -50,6 +50,20 @@ public sealed class SoftwareWatchdogFileTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_new_deadline_replaces_that_of_a_dead_watchdog()
+    {
+        var original = await _lab.OpenAsync();
+        await original.ConfirmAsync(_lab.Postmaster.Pid, TestContext.Current.CancellationToken);
+        original.Arm(Never * 2);
+        await _lab.ResetAsync();
+
+        var next = await _lab.OpenAsync();
+        next.Arm(Never);
+
+        Assert.True(next.UntilDeadline <= Never);
+    }
+
+    [Fact]
     [Trait("Run", "all")]
     public async Task After_an_upgrade_the_running_watchdog_gets_the_new_deadlines()
     {

@@ -45,6 +45,7 @@ internal sealed class Agent
         var consensus = new HealthWatch(Config, store, time, new ProcessLogger<HealthWatch>(Process));
         var health = new HealthMonitor(node.Name, Config, store, peers, time, new ProcessLogger<HealthMonitor>(Process));
         var scope = new ClusterScope(store, peers, Config, time, NativeManager.Instance);
+        node.Guard.Open();
         Supervisor = new(
             Config.Node(node.Name), new ClusterMembership(Config, Members.From([])), server, server, store, peers, consensus, node.Guard,
             time, new ProcessLogger<NodeSupervisor>(Process), "simulated", node.Name);

@@ -18,6 +18,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     private TimeSpan _killAt;
     private TimeSpan? _freezeAt;
     private SimulatedProcess? _frozen;
+    private (TimeSpan At, Postmaster Server)? _abandoned;
 
     public SimulatedGuard(Server server)
     {
@@ -43,7 +44,10 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public bool IsArmed { get; private set; }
 
-    public TimeSpan? UntilDeadline => IsArmed ? _killAt - _server.World.Now : null;
+    public TimeSpan? UntilDeadline => (IsArmed ? _killAt : AbandonedAt) - _server.World.Now;
+
+    /// <summary>Called whenever an agent sets the deadline.</summary>
+    public Action? OnArmed { get; set; }
 
     public bool IsKilled { get; private set; }
 
@@ -53,11 +57,13 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public SimulatedProcess Process => _process;
 
-    /// <summary>True while a stall has made it miss the deadline of the leader lease.</summary>
-    public bool HasMissedKill => _stalls > 0 && IsArmed && _server.World.Now > _killAt;
+    /// <summary>True while a stall or its death has made it miss the deadline of the leader lease.</summary>
+    public bool HasMissedKill => (_stalls > 0 && IsArmed && _server.World.Now > _killAt) || _server.World.Now > AbandonedAt;
 
     /// <summary>The same for the standby lease.</summary>
     public bool HasMissedFreeze => _stalls > 0 && IsArmed && _server.World.Now > _freezeAt;
+
+    private TimeSpan? AbandonedAt => _abandoned is var (at, server) && server == _server.Postmaster ? at : null;
 
     public void Stall()
     {
@@ -83,6 +89,21 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
         }
     }
 
+    /// <summary>What the constructor of ProcessGuard does when an agent starts.</summary>
+    public void Open()
+    {
+        if (!IsKilled)
+        {
+            return;
+        }
+
+        var abandoned = IsArmed && _server.Postmaster is { } running ? (_killAt, running) : _abandoned;
+        Disarm();
+        FreezeAfter(null);
+        Note = "";
+        _abandoned = abandoned;
+    }
+
     public Task EnsureAsync(CancellationToken cancellationToken)
     {
         if (IsKilled)
@@ -99,8 +120,10 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     public void Arm(TimeSpan fromNow)
     {
         (IsArmed, _killAt) = (true, _server.World.Now + fromNow);
+        _abandoned = null;
         _deadline.Change(fromNow > TimeSpan.Zero ? fromNow : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
         SetOverdue(_isOverdue);
+        OnArmed?.Invoke();
     }
 
     /// <summary>Sets the deadline of the standby lease. Null removes it, and a time in the past freezes PostgreSQL at once.</summary>
@@ -114,6 +137,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     public void Disarm()
     {
         IsArmed = false;
+        _abandoned = null;
         _deadline.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         SetOverdue(_isOverdue);
     }

@@ -58,6 +58,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(Three, new("primary-restarted-by-a-late-rollback", RollBackLateAsync)),
         new(Three, new("automatic-failover-turned-off-by-a-reload", ReloadIntoManualModeAsync)),
         .. DowntimeScenarios.All,
+        .. RestartScenarios.All,
         .. SilenceScenarios.All,
         .. SafetyScenarios.All,
         .. AddressScenarios.All,

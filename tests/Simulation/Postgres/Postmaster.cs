@@ -87,13 +87,15 @@ internal sealed class Postmaster
         }
     }
 
+    public bool IsPromoting => _isPromoting && Phase == Phase.Standby;
+
     /// <summary>The promotion continues even if the process that has asked for it dies.</summary>
     public void Promote(int leastTimeline)
     {
         if (Phase == Phase.Standby && !_isPromoting)
         {
             _isPromoting = true;
-            Later(Server.Takes(10, 60), () => Flush(() => EndRecovery(leastTimeline)));
+            Later(Server.Takes(10, 60) + Server.PromotionTime, () => Flush(() => EndRecovery(leastTimeline)));
         }
     }
 

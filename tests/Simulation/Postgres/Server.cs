@@ -42,6 +42,9 @@ internal sealed class Server(Host host, IReadOnlyDictionary<string, Server> all,
     /// <summary>How long the next crash recovery takes. One that is aborted begins again.</summary>
     public TimeSpan RecoveryTime { get; set; }
 
+    /// <summary>How much longer a promotion takes, as when WAL has yet to be replayed.</summary>
+    public TimeSpan PromotionTime { get; set; }
+
     /// <summary>The longest time that a statement, the replay of a record or a checkpoint takes beyond the usual.</summary>
     public TimeSpan Slowness { get; set; }
 

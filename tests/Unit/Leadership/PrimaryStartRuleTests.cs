@@ -62,6 +62,21 @@ public sealed class PrimaryStartRuleTests
         Assert.Null(PrimaryStartRule.EarlierPromotion(Server, chosen, [foreign]));
     }
 
+    [Theory]
+    [InlineData("ANY 1 (pg02, pg03)", "", true)]
+    [InlineData("ANY 1 (pg02, pg03)", "pg03", false)]
+    [InlineData("ANY 1 (pg02, pg03, pg04)", "pg03", true)]
+    [InlineData("ANY 2 (pg02, pg03, pg04)", "pg03", false)]
+    [InlineData("ANY 1 (pg03, barman)", "pg03", false)]
+    [InlineData("", "", false)]
+    public void An_unfinished_promotion_waits_for_standbys_that_may_have_confirmed_a_commit(string list, string responding, bool waits)
+    {
+        var policy = SynchronousPolicyRecord.Parse("pg01", 3, list).Before(SynchronousPolicyRecord.Parse("pg02", 2, "ANY 1 (pg01)"));
+        var standby = new NodeReport(responding, Server with { Role = NodeRole.Standby, State = NodeState.Running }, "1", default);
+
+        Assert.Equal(waits, PrimaryStartRule.SilentFollowers(policy, ["pg02", "pg03", "pg04"], [standby]) is not null);
+    }
+
     [Fact]
     public void A_new_term_of_the_same_server_keeps_the_recorded_positions()
     {

@@ -53,6 +53,25 @@ internal static class PrimaryStartRule
         return follower is null ? null : $"{follower.Name} is on its new timeline (the data directory was reverted to an older state)";
     }
 
+    /// <summary>
+    /// Objects to an unfinished promotion while enough of its synchronous standbys are silent to have confirmed a commit. The former
+    /// primary does not count, because its loss is the usual reason for the promotion.
+    /// </summary>
+    /// <param name="policy">The policy that the standby recorded when it was chosen.</param>
+    public static string? SilentFollowers(
+        SynchronousPolicyRecord? policy, IReadOnlyCollection<string> nodes, IEnumerable<NodeReport> answers)
+    {
+        if (policy is not { Count: > 0 })
+        {
+            return null;
+        }
+
+        var formerPrimary = policy.InForce.Select(earlier => earlier.Primary).FirstOrDefault(name => name != policy.Primary);
+        var reported = answers.Where(answer => CommitQuorum.IsStandby(answer.Postgres)).Select(answer => answer.Name);
+        var silent = policy.Members(nodes).Intersect(nodes).Except(reported).Where(name => name != formerPrimary).ToList();
+        return silent.Count < policy.Count ? null : $"{string.Join(", ", silent)} may be on its new timeline, and did not respond";
+    }
+
     /// <summary>The reports that can show newer WAL. Where histories have forked, the recorded leader's history counts.</summary>
     public static IEnumerable<NodeReport> WithoutForks(IReadOnlyList<NodeReport> reports, LastLeader? last, bool recordsAreOutdated)
     {
