@@ -5,7 +5,7 @@
 .SYNOPSIS
     Builds, tests, packs and demonstrates PgCluster.
 .DESCRIPTION
-    For machines that have PowerShell, the .NET 10 SDK and, for Test and Demo, the servers; ./build.sh installs what a Debian or Ubuntu machine
+    For machines that have PowerShell, the .NET 11 SDK and, for Test and Demo, the servers; ./build.sh installs what a Debian or Ubuntu machine
     lacks of these. The tasks themselves are in build/.
 .EXAMPLE
     ./build.ps1 Pack
@@ -41,7 +41,7 @@ if ($Task -eq 'Clean') {
 }
 
 if (-not (Get-Command -Name dotnet -CommandType Application -ErrorAction Ignore)) {
-    [Console]::Error.WriteLine('build.ps1: the .NET 10 SDK is missing: there is no dotnet on the PATH.')
+    [Console]::Error.WriteLine('build.ps1: the .NET 11 SDK is missing: there is no dotnet on the PATH.')
     exit 1
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 #
-# Installs what a machine lacks to build, test and demonstrate PgCluster, and hands over to the tasks in build/. Needs bash and the .NET 10
+# Installs what a machine lacks to build, test and demonstrate PgCluster, and hands over to the tasks in build/. Needs bash and the .NET 11
 # SDK; what else is missing it installs on Debian and Ubuntu, and names elsewhere.
 
 set -euo pipefail
@@ -45,9 +45,9 @@ need_dotnet() {
         export DOTNET_ROOT="$HOME/.dotnet" PATH="$HOME/.dotnet:$PATH"
     fi
     command -v dotnet >/dev/null ||
-        die "the .NET 10 SDK is missing: there is no 'dotnet' on the PATH. Install the package dotnet-sdk-10.0, or the SDK from Microsoft's .NET download page."
-    dotnet --list-sdks | grep -q '^10\.' ||
-        die "the .NET 10 SDK is missing: 'dotnet' is there, but 'dotnet --list-sdks' names no 10.x. Install the package dotnet-sdk-10.0."
+        die "the .NET 11 SDK is missing: there is no 'dotnet' on the PATH. Install the package dotnet-sdk-11.0, or the SDK from Microsoft's .NET download page."
+    dotnet --list-sdks | grep -q '^11\.' ||
+        die "the .NET 11 SDK is missing: 'dotnet' is there, but 'dotnet --list-sdks' names no 11.x. Install the package dotnet-sdk-11.0."
 }
 
 # Debian keeps the servers of each major version in a folder of their own, off the PATH.
@@ -77,10 +77,13 @@ missing() {
     have setpriv || printf 'util-linux\tsetpriv, which runs PostgreSQL as another user than root\n'
 }
 
-# Only the tests that speak gRPC with the reference implementation want these; without them they name themselves as not run.
-missing_for_grpc() {
-    have node || printf 'nodejs\n'
-    have npm || printf 'npm\n'
+# Only the tests against @grpc/grpc-js and in a browser want it, and name themselves as not run without it. Debian's package is too old.
+check_node() {
+    local version
+    version=$(node --version 2>/dev/null | sed -nE 's/^v([0-9]+).*/\1/p') || true
+    if [ "${version:-0}" -lt 26 ]; then
+        say 'build.sh: Node.js 26 is missing; the tests against @grpc/grpc-js and in a browser will not run'
+    fi
 }
 
 # Without them the agent is not compiled to a native program; one that needs .NET takes its place.
@@ -207,7 +210,7 @@ need_servers() {
 # shellcheck disable=SC2046 # one word a package
 need_peers() {
     install_optional 'the native agent' $(missing_for_native)
-    install_optional 'the tests against @grpc/grpc-js' $(missing_for_grpc)
+    check_node
     install_stopped 'the tests with Pacemaker and Patroni' \
         $(missing_for_pacemaker) $(uninstalled patroni python3-etcd python3-idna python3-psycopg2)
 }
@@ -302,7 +305,7 @@ pwsh_is_new_enough() {
     [ $# -eq 2 ] && { [ "$1" -gt 7 ] || { [ "$1" -eq 7 ] && [ "$2" -ge 6 ]; }; }
 }
 
-# The one that is there, else one of our own. Later versions of the tool are for a later .NET than ours.
+# The one that is there, else one of our own.
 find_pwsh() {
     local candidate tools=$PWD/artifacts/tools
     for candidate in "$(command -v pwsh || true)" "$tools/pwsh"; do
@@ -312,8 +315,7 @@ find_pwsh() {
         fi
     done
 
-    say 'installing PowerShell 7.6.10 in artifacts/tools'
-    timeout 180 dotnet tool install PowerShell --version 7.6.10 --tool-path "$tools" >/dev/null </dev/null || return 1
+    timeout 300 build/powershell.sh >/dev/null </dev/null || return 1
     pwsh_is_new_enough "$tools/pwsh" && printf '%s\n' "$tools/pwsh"
 }
 

@@ -2,8 +2,8 @@
 #
 # Builds a release from the repository's history once, and prints the directory that holds the result:
 #
-#   build/released.sh agent COMMIT      pgcluster, as .NET assemblies
-#   build/released.sh package COMMIT    pgcluster_0.0.1_previous.deb of that agent; a host needs this machine's .NET in /opt/dotnet
+#   build/released.sh agent COMMIT      pgcluster, as .NET assemblies with their runtime
+#   build/released.sh package COMMIT    pgcluster_0.0.1_previous.deb of that agent
 #   build/released.sh module COMMIT     the module PgCluster, with its native agent and Debian package
 
 set -euo pipefail
@@ -19,19 +19,25 @@ if [ ! -O "$cache" ] || [ -L "$cache" ]; then
 fi
 
 publish_agent() {
-    dotnet publish src/PgCluster.Agent -c Release -v quiet -p:RunAnalyzers=false -nodeReuse:false -o "$1"
+    dotnet publish src/PgCluster.Agent -c Release --self-contained -v quiet -nodeReuse:false -o "$1"
     chmod -R a+rX "$1"
 }
 
 pack_agent() {
-    mkdir -p "$1" root/{DEBIAN,etc/dotnet,usr/bin,lib/systemd/system}
+    mkdir -p "$1" root/{DEBIAN,usr/bin,lib/systemd/system}
     publish_agent root/usr/lib/pgcluster
     ln -s ../lib/pgcluster/pgcluster root/usr/bin/pgcluster
-    echo /opt/dotnet >root/etc/dotnet/install_location
     cp packaging/systemd/* root/lib/systemd/system
     install packaging/debian/{postinst,prerm,postrm} root/DEBIAN
     sed "s/@VERSION@/0.0.1/; s/@ARCHITECTURE@/$(dpkg --print-architecture)/; s/@SIZE@/1/" packaging/debian/control >root/DEBIAN/control
     dpkg-deb --build -Znone --root-owner-group root "$1/pgcluster_0.0.1_previous.deb"
+}
+
+# Not through the release's build.sh, which insists on the SDK of its time.
+pack_module() {
+    dotnet build build/Build.csproj -c Release -v quiet -nodeReuse:false
+    dotnet --roll-forward Major artifacts/bin/Build/release/pgcluster-build.dll pack
+    mv artifacts/module "$1"
 }
 
 result=$cache/$kind-$commit
@@ -41,13 +47,13 @@ if [ ! -e "$result" ]; then
     git clone --quiet --no-checkout . "$work"
     cd "$work"
     git checkout --quiet --detach "$commit"
+
+    # The releases were written for the SDK of .NET 10.
+    echo '-p:RunAnalyzers=false -p:TreatWarningsAsErrors=false -p:LangVersion=14' >Directory.Build.rsp
     case $kind in
         agent) publish_agent result ;;
         package) pack_agent result ;;
-        module)
-            RunAnalyzers=false ./build.sh pack
-            mv artifacts/module result
-            ;;
+        module) pack_module result ;;
     esac >&2
 
     # Another process may have built the same meanwhile.

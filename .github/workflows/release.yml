@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - name: Compare the tag with the version
         run: grep --fixed-strings "<Version>${GITHUB_REF_NAME#v}</Version>" Directory.Build.props
       - run: ./build.sh release

@@ -22,7 +22,10 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - name: Run the analyzers, the tour and the short integration tests
         run: sudo --preserve-env env "PATH=$PATH" .ci/run
       - name: Keep the logs
@@ -42,7 +45,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - name: Install etcd's newest release
         env:
           GH_TOKEN: ${{ github.token }}
@@ -70,8 +73,11 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          # PowerShell 7.6 runs on .NET 10.
+          dotnet-version: |
+            10.0.x
+            11.0.x
       - name: Install PowerShell 7.6
-        run: dotnet tool install PowerShell --version 7.6.10 --tool-path artifacts/tools
+        run: dotnet tool install PowerShell --version 7.6.11 --tool-path artifacts/tools
       - name: Test the module without a cluster
         run: artifacts/tools/pwsh -NoProfile -File build.ps1 Test Cmdlets/Help Cmdlets/Conventions

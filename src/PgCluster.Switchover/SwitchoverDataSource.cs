@@ -31,8 +31,8 @@ public sealed class SwitchoverDataSource : DbDataSource
 
     /// <summary>Creates a data source. It does not connect yet.</summary>
     /// <exception cref="PgClusterException">
-    /// <see cref="Reason.InvalidConfiguration"/>: the limits conflict, or multiplexing is enabled. <see cref="Reason.InvalidArgument"/>:
-    /// the product or version is not valid.
+    /// <see cref="Reason.InvalidConfiguration"/>: the limits conflict. <see cref="Reason.InvalidArgument"/>: the product or version is not
+    /// valid.
     /// </exception>
     public SwitchoverDataSource(SwitchoverDataSourceOptions options)
     {
@@ -194,12 +194,6 @@ public sealed class SwitchoverDataSource : DbDataSource
 
     private NpgsqlDataSource Build(NpgsqlDataSourceBuilder builder, char type)
     {
-        if (builder.ConnectionStringBuilder.Multiplexing)
-        {
-            throw new PgClusterException(
-                Reason.InvalidConfiguration, "multiplexing is not supported, because each connection must hold its own advisory lock");
-        }
-
         builder.ConnectionStringBuilder.ApplicationName =
             new ConnectionTag { Version = _options.Version, Type = type, Id = _options.Id }.Format(_options.Product);
 

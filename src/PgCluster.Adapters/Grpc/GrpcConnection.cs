@@ -36,7 +36,6 @@ internal static class GrpcConnection
             UseProxy = false,
             UseCookies = false,
             AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
             EnableMultipleHttp2Connections = true,
             // Large enough for a typical message, so that flow control does not stall its sender.
             InitialHttp2StreamWindowSize = 1024 * 1024,

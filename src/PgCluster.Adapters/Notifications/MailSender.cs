@@ -10,21 +10,18 @@ using PgCluster.Engine.Features.Notifications;
 
 namespace PgCluster.Adapters.Notifications;
 
-/// <summary>One SMTP session for one message. A recipient that is refused does not keep the message from the others.</summary>
-internal sealed class MailSender(NotificationConfig receiver, Action sent) : SmtpClient
+/// <summary>One SMTP session for one message.</summary>
+internal sealed class MailSender(NotificationConfig receiver) : SmtpClient
 {
     private static readonly TimeSpan LookupLimit = TimeSpan.FromSeconds(1);
 
-    private readonly List<(string Address, SmtpResponse Answer)> _refused = [];
-    private int _accepted;
-    private int _recipients;
     private string _loginNote = "";
 
     /// <param name="sent">Called after the recipients are sent, and before the message is.</param>
     public static async Task<Delivery> SendAsync(
         NotificationConfig receiver, string subject, string body, Action sent, TimeProvider time, CancellationToken cancellationToken)
     {
-        using var session = new MailSender(receiver, sent)
+        using var session = new MailSender(receiver)
         {
             // A company's CA often publishes no list that a database host can reach.
             CheckCertificateRevocation = false,
@@ -33,7 +30,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
                 ? receiver.HeloName
                 : await FindFullNameAsync(time, cancellationToken),
         };
-        return await session.DeliverAsync(subject, body, cancellationToken);
+        return await session.DeliverAsync(subject, body, sent, cancellationToken);
     }
 
     protected override SslClientAuthenticationOptions GetSslClientAuthenticationOptions(
@@ -43,18 +40,6 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
         var options = receiver.CaFile.Length > 0 ? GrpcCertificates.ForClient(new(receiver.CaFile, null, null)) : new();
         options.TargetHost = host;
         return options;
-    }
-
-    protected override void OnRecipientAccepted(MimeMessage message, MailboxAddress mailbox, SmtpResponse response)
-    {
-        _accepted++;
-        NoteLastRecipient();
-    }
-
-    protected override void OnRecipientNotAccepted(MimeMessage message, MailboxAddress mailbox, SmtpResponse response)
-    {
-        _refused.Add((mailbox.Address, response));
-        NoteLastRecipient();
     }
 
     /// <summary>Null when the host has no full name.</summary>
@@ -86,22 +71,15 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
 
     private static bool IsTemporary(SmtpStatusCode code) => (int)code < 500;
 
-    /// <summary>Calls <c>sent</c> when the server has answered for every recipient, and has accepted at least one.</summary>
-    private void NoteLastRecipient()
-    {
-        if (_accepted > 0 && _accepted + _refused.Count == _recipients)
-        {
-            sent();
-        }
-    }
-
-    private async Task<Delivery> DeliverAsync(string subject, string body, CancellationToken cancellationToken)
+    private async Task<Delivery> DeliverAsync(string subject, string body, Action sent, CancellationToken cancellationToken)
     {
         var server = receiver.Server!;
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        MailRequest? request = null;
         try
         {
             using var mail = Compose(subject, body);
+            request = new MailRequest(mail, sent);
             var security = receiver switch
             {
                 { UsesImplicitTls: true } => SecureSocketOptions.SslOnConnect,
@@ -115,7 +93,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
             LocalDomain ??= (local.IsIPv4MappedToIPv6 ? local.MapToIPv4() : local).ToString();
             await ConnectAsync(socket, server.Host, server.Port, security, cancellationToken);
             await LogInAsync(cancellationToken);
-            await SendAsync(mail, cancellationToken);
+            await SendAsync(request, cancellationToken);
         }
         catch (AuthenticationException e)
         {
@@ -127,11 +105,11 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
                     $"{server} refused the login of {receiver.User}; check the receiver's user option and the password in "
                         + $"{receiver.PasswordFile}");
         }
-        catch (SmtpCommandException) when (_accepted == 0 && _refused.Count > 0)
+        catch (SmtpCommandException) when (request is { AreAllRefused: true })
         {
             // Denied rather than Rejected: the server may accept the same recipients from another host.
-            return new(_refused.Exists(r => IsTemporary(r.Answer.StatusCode)) ? DeliveryStatus.Temporary : DeliveryStatus.Denied,
-                Refusals());
+            var isTemporary = request.Refused.Any(r => IsTemporary(r.Answer.StatusCode));
+            return new(isTemporary ? DeliveryStatus.Temporary : DeliveryStatus.Denied, Refusals(request));
         }
         catch (SmtpCommandException e)
         {
@@ -169,11 +147,11 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
 
         // The mail is delivered even if QUIT fails.
         await DisconnectAsync(quit: true, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return _refused.Count == 0
+        return request.Refused.Count == 0
             ? Delivery.Done
-            : new(DeliveryStatus.Partial, $"{Refusals()}; the mail was sent to the other recipients")
+            : new(DeliveryStatus.Partial, $"{Refusals(request)}; the mail was sent to the other recipients")
             {
-                Deferred = [.. _refused.Where(r => IsTemporary(r.Answer.StatusCode)).Select(r => r.Address)],
+                Deferred = [.. request.Refused.Where(r => IsTemporary(r.Answer.StatusCode)).Select(r => r.Address)],
             };
     }
 
@@ -184,7 +162,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
             return;
         }
 
-        if (!Capabilities.HasFlag(SmtpCapabilities.Authentication))
+        if (!Capabilities.Contains(SmtpCapability.Authentication))
         {
             // The server may relay for this host without a login.
             _loginNote = "; the server does not offer authentication";
@@ -207,13 +185,12 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
         mail.From.Add(from);
         mail.To.AddRange(receiver.To.Select(Mailbox).DistinctBy(to => to.Address, StringComparer.OrdinalIgnoreCase));
         mail.Headers.Add("Auto-Submitted", "auto-generated");
-        _recipients = mail.To.Count;
         return mail;
     }
 
-    private string Refusals()
+    private string Refusals(MailRequest request)
     {
-        var addresses = _refused.Select(r => $"{r.Address} ({(int)r.Answer.StatusCode} {r.Answer.Response})");
+        var addresses = request.Refused.Select(r => $"{r.Address} ({(int)r.Answer.StatusCode} {r.Answer.ResponseText})");
         return $"{receiver.Server} refused {string.Join(", ", addresses)}{_loginNote}";
     }
 }

@@ -22,8 +22,7 @@ internal static class WebhookSender
                 $"the first line of {file} is not an https:// URL; http:// is allowed only for loopback addresses");
         }
 
-        using var handler =
-            new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = !url.IsLoopback, ActivityHeadersPropagator = null };
+        using var handler = new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = !url.IsLoopback };
         if (receiver.CaFile.Length > 0)
         {
             handler.SslOptions = GrpcCertificates.ForClient(new(receiver.CaFile, null, null));

@@ -76,8 +76,7 @@ internal sealed class PatroniHttp(PatroniConfig config, TimeProvider time) : IPa
         var options = config.CaFile.Length > 0
             ? GrpcCertificates.ForClient(tls)
             : new SslClientAuthenticationOptions { ClientCertificateContext = GrpcCertificates.LoadIdentity(tls) };
-        return new(
-            new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false, ActivityHeadersPropagator = null, SslOptions = options })
+        return new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false, SslOptions = options })
         {
             Timeout = Timeout.InfiniteTimeSpan,
             MaxResponseContentBufferSize = MostBytes,

@@ -155,7 +155,7 @@ internal static partial class TomlReader
             && text.AsSpan(0, start).TrimEnd() is [.., '=' or ',' or '['];
 
         // The first match wins. Tomlyn has no error codes, so its messages are recognized by their first or last words.
-        if (Begins("Unable to parse integer"))
+        if (Begins("Unable to parse integer") || first.Message.Contains("maximum 64-bit signed integer", StringComparison.Ordinal))
         {
             return TooLarge(fileName, PositionAt(text, at));
         }

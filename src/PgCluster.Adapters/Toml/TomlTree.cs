@@ -84,9 +84,8 @@ sealed class TomlTree(string fileName)
                 Fill(table, inline.Items.Select(item => item.KeyValue!));
                 return table with { Entries = table.Entries.ToArray() };
 
-            // The parser accepts both overflows. Hexadecimal numbers have no sign, and infinity is written inf.
-            case IntegerValueSyntax { Value: < 0, Token.TokenKind: not TokenKind.Integer }
-                or FloatValueSyntax { Value: double.PositiveInfinity or double.NegativeInfinity, Token.TokenKind: TokenKind.Float }:
+            // The parser reads a float that is too large as infinity, which is written inf.
+            case FloatValueSyntax { Value: double.PositiveInfinity or double.NegativeInfinity, Token.TokenKind: TokenKind.Float }:
                 throw TomlReader.TooLarge(fileName, position);
             case IntegerValueSyntax integer:
                 return new ConfigValue.Integer(integer.Value, position);

@@ -24,15 +24,14 @@ internal static class NpmFolder
             return null;
         }
 
-        return await RunAsync(folder, "npm", "ci") is { } failure ? $"npm failed, so {without}: {failure}" : null;
+        return await RunAsync(folder, "npm", "ci", "--engine-strict") is { } failure ? $"npm failed, so {without}: {failure}" : null;
     }
 
     // Returns the error, or null on success.
-    private static async Task<string?> RunAsync(string folder, string program, string argument)
+    private static async Task<string?> RunAsync(string folder, string program, params string[] arguments)
     {
-        var start = new ProcessStartInfo(program)
+        var start = new ProcessStartInfo(program, arguments)
         {
-            ArgumentList = { argument },
             WorkingDirectory = folder,
             RedirectStandardOutput = true,
             RedirectStandardError = true,

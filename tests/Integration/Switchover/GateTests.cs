@@ -282,7 +282,7 @@ public sealed class GateTests(PostgresInstance postgres)
     }
 
     [Theory]
-    [InlineData("Host=h;Multiplexing=true", Reason.InvalidConfiguration)]
+    [InlineData("Host=h;Multiplexing=true", Reason.InvalidArgument)]
     [InlineData("Host=h;Nonsense=secret", Reason.InvalidArgument)]
     [InlineData("postgresql://h:secret/x", Reason.InvalidArgument)]
     public void An_invalid_address_is_refused_without_being_quoted(string address, Reason expected)

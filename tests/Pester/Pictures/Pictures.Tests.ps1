@@ -2,7 +2,8 @@
 # one playground, and depend on their order. The screenshots stay in artifacts/screenshots. With UPDATE_SCREENSHOTS=1, they replace those
 # in docs/images.
 BeforeDiscovery {
-    $noBrowser = -not ((Get-Command chromium -ErrorAction Ignore) -and (Get-Command npm -ErrorAction Ignore))
+    $hasNode = (Get-Command node -ErrorAction Ignore) -and [version](node --version).TrimStart('v') -ge '26.0'
+    $noBrowser = -not ($hasNode -and (Get-Command chromium -ErrorAction Ignore))
     $noTerminal = -not (Get-Command tmux -ErrorAction Ignore)
     $noPromtool = -not (Get-Command promtool, "$PSScriptRoot/../../../artifacts/tools/prometheus/usr/bin/promtool" -ErrorAction Ignore)
 }

@@ -11,9 +11,9 @@ Describe 'A Windows client (needs Wine, and PowerShell installed as a .NET tool)
 
         # Not in TestDrive, which Pester would search through Wine's link to the root directory.
         $root = mktemp -d
-        $project = Copy-Item "$PSScriptRoot/Runtime.proj" "$root/Runtime.csproj" -PassThru
+        $project = Copy-Item "$Repository/build/PowerShellRuntime.proj" "$root/Runtime.csproj" -PassThru
         $packages = "$Repository/artifacts/tools/windows"
-        $null = dotnet restore $project --packages $packages
+        $null = dotnet restore $project --property:System=win-x64 --packages $packages
 
         # Builds a .NET installation for Windows from the runtime packages.
         foreach ($framework in 'Microsoft.WindowsDesktop.App', 'Microsoft.NETCore.App') {

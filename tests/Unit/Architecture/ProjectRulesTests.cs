@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using System.Xml.Linq;
 
 namespace PgCluster.Tests.Unit.Architecture;
@@ -34,11 +35,25 @@ public sealed class ProjectRulesTests
     }
 
     [Fact]
-    public void Everything_targets_dotnet_10_with_nullable_and_warnings_as_errors()
+    public void The_module_targets_the_dotnet_of_PowerShell_and_the_rest_targets_dotnet_11()
+    {
+        var module = Room.All.Single(room => room.Project == "PgCluster.Cmdlets");
+        var frameworks = XDocument.Load(SourceTree.PathOf("Directory.Build.props")).Descendants("TargetFramework").ToList();
+        var pattern = frameworks[1].Attribute("Condition")!.Value.Split('\'')[1];
+        var older = Room.All.Select(room => room.Project).Where(name => Regex.IsMatch(name, pattern));
+
+        Assert.Equal(["net11.0", "net10.0"], frameworks.Select(framework => framework.Value));
+        Assert.Equal(Parts(module).Distinct().Order(), older.Order());
+
+        static IEnumerable<string> Parts(Room room) =>
+            Room.All.Where(part => room.Rooms.Contains(part.Project)).SelectMany(Parts).Append(room.Project);
+    }
+
+    [Fact]
+    public void Everything_has_nullable_and_warnings_as_errors()
     {
         var props = XDocument.Load(SourceTree.PathOf("Directory.Build.props"));
 
-        Assert.Equal("net10.0", props.Descendants("TargetFramework").Single().Value);
         Assert.Equal("enable", props.Descendants("Nullable").Single().Value);
         Assert.Equal("true", props.Descendants("TreatWarningsAsErrors").Single().Value);
         // The file at the root is the only one: src and tests have no props files that could override it.

@@ -46,7 +46,7 @@ sealed record Room(
             ["Grpc.Tools"], [], ["System.Console"]),
         new(Client, Client, [Model, Core, Engine, Adapters, Switchover], [], [], [], ["System.Console"]),
         new(Switchover, Switchover, [Model, Core], ["Microsoft.Extensions.Logging.Abstractions", "Npgsql"], [], [], ["System.Console"]),
-        new(Handoff, Handoff, [], ["Microsoft.Extensions.Logging.Abstractions"], [], [], ["System.Console"]),
+        new(Handoff, Handoff, [], [], [], [], ["System.Console"]),
         new(Hosts, Hosts, [Model, Core, Engine, Adapters, Client], [], [], [], ["System.Console"]),
         new(Playground, Playground, [Model, Core, Engine, Adapters, Client], [], [], [], ["System.Console"]),
         new(
@@ -66,9 +66,11 @@ sealed record Room(
         "Npgsql" or "Google.Protobuf" or "System.CommandLine" or "Tomlyn" or "dotnet-etcd" or "Grpc.AspNetCore.Server"
             or "Grpc.HealthCheck" => assembly,
         "Grpc.Core.Api" or "Grpc.Net.Client" or "Grpc.Net.Common" => "Grpc.Net.Client",
-        "MailKit" or "MimeKit" => "MailKit",
+        "MailKit" or "MimeKit.Core" => "MailKit",
         "System.Management.Automation" => "PowerShellStandard.Library",
-        "Microsoft.Extensions.Logging.Abstractions" => assembly,
+
+        // A package in .NET 10, and part of the base class library since 11.
+        "Microsoft.Extensions.Logging.Abstractions" => null,
         _
             when assembly.StartsWith("Microsoft.AspNetCore", StringComparison.Ordinal)
                 || assembly.StartsWith("Microsoft.Extensions", StringComparison.Ordinal) => "Microsoft.AspNetCore.App",

@@ -51,11 +51,10 @@ Describe 'Hosts that were set up by the guide of <Release>' -Tag Cluster, Soak -
 } {
     BeforeAll {
         $env:PREVIOUS_RELEASE, $env:PREVIOUS_PACKAGE = $release, "$(Get-Release package $release)/pgcluster_0.0.1_previous.deb"
-        $env:BED_OPTIONS = "--bind-ro=$(Split-Path (readlink -f (Get-Command dotnet).Source)):/opt/dotnet"
         $seen = Invoke-Scenario "$PSScriptRoot/PreviousGuide.ps1"
     }
 
-    AfterAll { $env:PREVIOUS_RELEASE = $env:PREVIOUS_PACKAGE = $env:BED_OPTIONS = $null }
+    AfterAll { $env:PREVIOUS_RELEASE = $env:PREVIOUS_PACKAGE = $null }
 
     It 'get the new package under clients, and keep their JSON logs' {
         Assert-Undisturbed $seen.Upgraded
