@@ -72,7 +72,7 @@ internal static class SoftwareWatchdogLoop
                 // that the agent has set or cleared it during the kill.
                 if (path is not null && file.Deadline == deadline)
                 {
-                    await Task.WhenAny(new DataDirectory("", dataDirectory).TryMarkDeposedAsync(), Task.Delay(MarkTimeout, time));
+                    await new DataDirectory("", dataDirectory).TryMarkDeposedAsync().EndsWithinAsync(MarkTimeout, time);
                 }
 
                 // Disarm, unless the agent has changed the deadline during the kill or the marking.

@@ -127,7 +127,7 @@ internal sealed class Rehearsal(ServerInstance server, UpstreamLink primary, Upg
         using var running = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var copying = BaseBackup.RunAsync(
             primary, ToolsFor(server, Data), _places, await primary.ReadTablespacesAsync(cancellationToken), null, running.Token);
-        while (await Task.WhenAny(copying, Task.Delay(TimeSpan.FromMilliseconds(100), server.Time, CancellationToken.None)) != copying)
+        while (!await copying.EndsWithinAsync(TimeSpan.FromMilliseconds(100), server.Time))
         {
             if (DiskReserve.FindShortage(server.Options.DataDirectory) is { } shortage)
             {

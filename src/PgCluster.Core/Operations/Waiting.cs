@@ -51,4 +51,12 @@ internal static class Waiting
             }
         }
     }
+
+    /// <summary>Returns whether the task has ended within the timeout. The task is not canceled, and its exception is not thrown.</summary>
+    public static async Task<bool> EndsWithinAsync(this Task task, TimeSpan timeout, TimeProvider time)
+    {
+        await task.WaitAsync(timeout, time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        return task.IsCompleted;
+    }
 }

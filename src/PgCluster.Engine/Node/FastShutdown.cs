@@ -26,7 +26,7 @@ internal static class FastShutdown
         var stop = server.Process.StopAsync(ShutdownMode.Fast, stalled.Token);
         while (!stop.IsCompleted)
         {
-            await Task.WhenAny(stop, Task.Delay(timeout / 10, time));
+            await stop.EndsWithinAsync(timeout / 10, time);
             if (server.Process.ReadCheckpointProgress() is { } now && now != progress)
             {
                 progress = now;

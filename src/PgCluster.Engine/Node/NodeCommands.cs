@@ -52,7 +52,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     {
         while (_node.Intent.StoppedFor is not null && !_returnTimer.IsCompleted)
         {
-            await Task.WhenAny(_returnTimer, Task.Delay(PollInterval, _node.Time));
+            await _returnTimer.EndsWithinAsync(PollInterval, _node.Time);
         }
     }
 

@@ -184,7 +184,7 @@ internal sealed class TemporaryServer : IAsyncDisposable
             // A postmaster that has just been started is not found yet.
             await EndAsync(DataDirectory, _server.Time);
         }
-        while (await Task.WhenAny(_running, Task.Delay(PollInterval * 10, _server.Time)) != _running);
+        while (!await _running.EndsWithinAsync(PollInterval * 10, _server.Time));
 
         using var rights = FileSystemIdentity.Of(_server.Owner);
         Directory.Delete(Home, recursive: true);
@@ -204,7 +204,7 @@ internal sealed class TemporaryServer : IAsyncDisposable
 
     private async Task WatchDiskUntilExitAsync(Task exit)
     {
-        while (await Task.WhenAny(exit, Task.Delay(PollInterval * 5, _server.Time)) != exit)
+        while (!await exit.EndsWithinAsync(PollInterval * 5, _server.Time))
         {
             // Only a trial of settings has a Lifetime. It is exempt, because its data does not grow, and because the settings that it tests
             // may be the remedy for the full disk.

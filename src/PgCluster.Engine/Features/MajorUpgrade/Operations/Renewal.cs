@@ -18,7 +18,7 @@ internal sealed class Renewal : IAsyncDisposable
 
     private async Task RunAsync(Func<CancellationToken, Task> renew, TimeSpan interval, TimeProvider time)
     {
-        while (await Task.WhenAny(_ended.Task, Task.Delay(interval, time)) != _ended.Task)
+        while (!await _ended.Task.EndsWithinAsync(interval, time))
         {
             using var limit = new CancellationTokenSource(interval, time);
             await renew(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
