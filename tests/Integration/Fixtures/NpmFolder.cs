@@ -38,10 +38,8 @@ internal static class NpmFolder
         };
         try
         {
-            using Process process = Process.Start(start)!;
-            string[] output = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
-            await process.WaitForExitAsync();
-            return process.ExitCode == 0 ? null : output[1].Trim();
+            var result = await Process.RunAndCaptureTextAsync(start);
+            return result.ExitStatus.ExitCode == 0 ? null : result.StandardError.Trim();
         }
         catch (Win32Exception e)
         {

@@ -27,7 +27,9 @@ function serve({ tls }) {
 
 function call({ address, method, tls }) {
   const credentials = tls ? grpc.credentials.createSsl(read(tls.ca), read(tls.key), read(tls.cert)) : grpc.credentials.createInsecure();
-  const client = new Failover(address, credentials);
+
+  // @grpc/grpc-js would send the IP address as the server name, which Node.js refuses.
+  const client = new Failover(address, credentials, tls ? { 'grpc.ssl_target_name_override': 'localhost' } : {});
   client[method]({}, (error) => {
     say(error ? { code: error.code, details: error.details, reason: error.metadata.get('pgcluster-reason')[0] || null } : { code: 0 });
     client.close();
