@@ -27,7 +27,9 @@ internal sealed class DescriptorHandle : SafeHandleMinusOneIsInvalid
         var copy = new SafeSocketHandle(Duplicate(this), ownsHandle: true);
         try
         {
-            return new Socket(copy);
+            // Any asynchronous call sets O_NONBLOCK on all duplicates. .NET would take that for the caller's choice, pass it on to accepted
+            // sockets, and refuse them in a NetworkStream. The assignment leaves the flag set, on which other processes rely.
+            return new Socket(copy) { Blocking = true };
         }
         catch (SocketException e)
         {

@@ -229,6 +229,24 @@ public sealed class DescriptorTests : IAsyncDisposable
         Assert.Empty(part.Descriptors.Items);
     }
 
+    [Fact]
+    public async Task An_inherited_listener_is_blocking_for_its_caller_and_stays_nonblocking_for_the_predecessor()
+    {
+        const int NonBlocking = 0x800;
+        var a = await _folder.PartAsync("a");
+        using var ours = a.Descriptors.Listen("api", AnyPort);
+        using var client = Connected(ours.LocalEndPoint!);
+        using var accepted = await ours.AcceptAsync(TestContext.Current.CancellationToken);
+        await a.ReadyAsync(TestContext.Current.CancellationToken);
+
+        var b = await _folder.PartAsync("b");
+        using var theirs = b.Descriptors.FindListener("api")!;
+
+        var flags = File.ReadLines($"/proc/self/fdinfo/{ours.Handle}").Single(line => line.StartsWith("flags:", StringComparison.Ordinal));
+        Assert.True(theirs.Blocking);
+        Assert.Equal(NonBlocking, Convert.ToInt32(flags.Split('\t')[1], 8) & NonBlocking);
+    }
+
     private static Socket Connected(EndPoint endPoint)
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
