@@ -22,7 +22,7 @@ sealed class DebianPackage(Repository repository, TextWriter log)
 
             // In KiB, as dpkg counts.
             var size = new DirectoryInfo(root).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => (file.Length + 1023) / 1024);
-            foreach (var script in (string[])["postinst", "prerm", "postrm"])
+            foreach (var script in (string[])["preinst", "postinst", "prerm", "postrm"])
             {
                 AgentFiles.Copy(Source(script), root, "DEBIAN/" + script, Files.Executable);
             }

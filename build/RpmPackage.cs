@@ -19,6 +19,7 @@ sealed class RpmPackage(Repository repository, TextWriter log)
             [
                 $"_topdir {work}", $"_dbpath {work}/database", $"_rpmdir {folder}", $"_build_name_fmt {name}",
                 $"agent_files {files}", $"agent_version {repository.Version}", $"glibc_version {agent.Glibc}",
+                $"preinst {repository.Path("packaging", "debian", "preinst")}",
             ];
             await Tool.ReadAsync(
                 Builder,

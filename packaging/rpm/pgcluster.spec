@@ -1,4 +1,4 @@
-# Packs files that "./build.sh release" has prepared. It defines agent_files, agent_version and glibc_version.
+# Packs files that "./build.sh release" has prepared. It defines agent_files, agent_version, glibc_version and preinst.
 
 # The program is stripped already, and may be of another architecture than the machine that packs it.
 %global __os_install_post %{nil}
@@ -25,6 +25,8 @@ package starts no service.
 %install
 mkdir -p %{buildroot}
 cp -a %{agent_files}/. %{buildroot}
+
+%pre -f %{preinst}
 
 %post
 if [ -d /run/systemd/system ]; then

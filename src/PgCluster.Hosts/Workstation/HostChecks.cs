@@ -53,6 +53,12 @@ internal static class HostChecks
                 $"use {HostPlatform.Current.Name} with systemd, or set up the host manually", Reason.NotSupportedHere);
         }
 
+        if (host.HasOldProcessor)
+        {
+            return new("HostSystem", CheckStatus.Failed, $"the processor of {host.Name} lacks the instructions of x86-64-v2",
+                "for a virtual machine, select a newer CPU type, such as 'host'", Reason.NotSupportedHere);
+        }
+
         return new("HostSystem", CheckStatus.Passed, $"{host.Name} at {host.Address} runs {host.System}");
     }
 

@@ -52,6 +52,7 @@ internal static class HostScripts
         echo "system=$PRETTY_NAME"
         echo "family=$ID ${ID_LIKE:-}"
         [ ! -d /run/systemd/system ] || echo systemd=yes
+        ! grep -s '^flags' /proc/cpuinfo | grep -qvw sse4_2 || echo old_processor=yes
         {{Platform.SurveySystem}}
         echo "configuration=$(base64 --wrap=0 {{HostTexts.ConfigFile}} 2>/dev/null)"
         trusted=$(pgcluster config show --config-file {{HostTexts.ConfigFile}} 2>/dev/null |

@@ -31,6 +31,9 @@ internal sealed class HostSurvey(SshTarget target, string report, DateTimeOffset
 
     public bool HasSystemd => Value("systemd") is not null;
 
+    /// <summary>True for an x86 processor without SSE 4.2, on which pgcluster cannot start.</summary>
+    public bool HasOldProcessor => Value("old_processor") is not null;
+
     public string Architecture => Value("architecture") ?? "unknown";
 
     /// <summary>How far the host's clock is ahead of the workstation's, including the time of the login.</summary>

@@ -39,6 +39,18 @@ Describe 'The package of the agent' -Skip:(-not $possible) {
         $LASTEXITCODE | Should -Be 0
     }
 
+    It 'exits with <Code> before an upgrade, on a processor with <Line>' -Skip:((id -u) -ne '0') -ForEach @(
+        @{ Line = 'flags : fpu sse2 pni cx16'; Code = 1 }
+        @{ Line = 'flags : fpu sse2 sse4_1 sse4_2 popcnt'; Code = 0 }
+        @{ Line = 'Features : fp asimd'; Code = 0 }
+    ) {
+        dpkg-deb --control (Get-Item "$Repository/artifacts/packages/pgcluster_${version}_*.deb") "$TestDrive/control"
+        Set-Content "$TestDrive/cpuinfo" $Line
+        $said = unshare --mount sh -c "mount --bind '$TestDrive/cpuinfo' /proc/cpuinfo && '$TestDrive/control/preinst' upgrade" 2>&1
+        $LASTEXITCODE | Should -Be $Code
+        "$said".Contains('x86-64-v2') | Should -Be ($Code -eq 1)
+    }
+
     It 'starts no agent before the data are mounted' {
         Get-Content "$root/lib/systemd/system/pgcluster-supervise.service" |
             Should -Contain 'RequiresMountsFor=/var/lib/postgresql /var/lib/pgsql'

@@ -32,6 +32,7 @@ public sealed class HostChecksTests
     [InlineData("family=debian", "family=ubuntu debian", "")]
     [InlineData("family=debian", "family=rhel fedora", "HostSystem")]
     [InlineData("systemd=yes", "", "HostSystem")]
+    [InlineData("port=22", "old_processor=yes", "HostSystem")]
     [InlineData("address=10.0.0.11", "address=127.0.0.1", "HostAddress")]
     [InlineData("time=1000", "time=700", "HostClock")]
     [InlineData("time=1000", "", "HostClock")]
