@@ -12,7 +12,7 @@ internal static class DriverError
         PostgresException or not NpgsqlException => error.Message,
         { InnerException: AggregateException each } =>
             $"none of the hosts responds as a primary: {string.Join("; ", each.InnerExceptions.Select(Describe).Distinct())}",
-        _ when !error.Message.StartsWith("Exception while", StringComparison.Ordinal) => error.Message,
+        _ when !IsVague(error.Message) => error.Message,
         { InnerException: TimeoutException } => "the server did not respond in time; check that it is running and not overloaded",
         { InnerException: AuthenticationException cause } =>
             $"the TLS handshake failed ({Reason(cause)}); check sslrootcert, and that the server's certificate is valid for the host name",
@@ -21,6 +21,9 @@ internal static class DriverError
         { InnerException: { } cause } => $"{error.Message} ({Reason(cause)})",
         _ => error.Message,
     };
+
+    private static bool IsVague(string message) =>
+        message == "The operation has timed out" || message.StartsWith("Exception while", StringComparison.Ordinal);
 
     private static string Reason(Exception cause) => cause.GetBaseException().Message.TrimEnd('.');
 }
