@@ -18,6 +18,18 @@ if [ ! -O "$cache" ] || [ -L "$cache" ]; then
     exit 1
 fi
 
+# The releases were written for the SDK of .NET 10. The native compiler is pinned, because each newer SDK would choose another.
+adapt_to_sdk() {
+    echo '-p:RunAnalyzers=false -p:TreatWarningsAsErrors=false -p:LangVersion=14' >Directory.Build.rsp
+    cat >Directory.Build.targets <<'TARGETS'
+<Project>
+  <ItemGroup>
+    <KnownILCompilerPack Update="Microsoft.DotNet.ILCompiler" ILCompilerPackVersion="10.0.16" />
+  </ItemGroup>
+</Project>
+TARGETS
+}
+
 publish_agent() {
     dotnet publish src/PgCluster.Agent -c Release --self-contained -v quiet -nodeReuse:false -o "$1"
     chmod -R a+rX "$1"
@@ -37,6 +49,10 @@ pack_agent() {
 pack_module() {
     dotnet build build/Build.csproj -c Release -v quiet -nodeReuse:false
     dotnet --roll-forward Major artifacts/bin/Build/release/pgcluster-build.dll pack
+    if ! compgen -G 'artifacts/packages/*.deb' >/dev/null; then
+        echo "the native agent of $commit could not be compiled" >&2
+        exit 1
+    fi
     mv artifacts/module "$1"
 }
 
@@ -47,9 +63,7 @@ if [ ! -e "$result" ]; then
     git clone --quiet --no-checkout . "$work"
     cd "$work"
     git checkout --quiet --detach "$commit"
-
-    # The releases were written for the SDK of .NET 10.
-    echo '-p:RunAnalyzers=false -p:TreatWarningsAsErrors=false -p:LangVersion=14' >Directory.Build.rsp
+    adapt_to_sdk
     case $kind in
         agent) publish_agent result ;;
         package) pack_agent result ;;
