@@ -10,8 +10,9 @@ namespace PgCluster.Tests.Simulation;
 /// </summary>
 internal static class RoundTrips
 {
-    // The count of a single seed has a standard deviation of about 1.4, and any new timer changes what a seed does.
-    private const int Seeds = 41;
+    // The count of a single seed has a standard deviation of about 1.4, and any new timer changes what a seed does. The median of this
+    // many varies by 0.14, so half a round trip stands out.
+    private const int Seeds = 161;
 
     // With two sites and a witness, only the requests to etcd cross a link.
     private const string WithWitness = "crash-with-witness";

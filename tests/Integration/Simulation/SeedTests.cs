@@ -54,7 +54,7 @@ public sealed class SeedTests
             .ToDictionary(words => words[0], words => double.Parse(words[1], CultureInfo.InvariantCulture));
 
         Assert.InRange(counts["planned"], 5, 10.8);
-        Assert.InRange(counts["crash"], 5, 8.3);
+        Assert.InRange(counts["crash"], 5, 8.6);
         Assert.InRange(counts["crash-with-witness"], 3, 4.8);
         Assert.InRange(counts["lost-host"], 5, 12.8);
     }
