@@ -125,7 +125,9 @@ Describe 'The module, installed from a clone' -Tag Quick {
     BeforeAll {
         $place = Join-Path ([IO.Path]::GetTempPath()) "pgcluster clone $PID"
         $null = New-Item $place -ItemType Directory -Force
-        Add-Type -Path ([IO.Path]::Combine($Repository, 'artifacts', 'bin', 'Build', 'release', 'pgcluster-build.dll'))
+        $context = & "$PSScriptRoot/../Support/New-LoadContext.ps1" build
+        $build = $context.LoadFromAssemblyPath([IO.Path]::Combine($Repository, 'artifacts', 'bin', 'Build', 'release', 'pgcluster-build.dll'))
+        $installer = $build.GetType('PgCluster.Build.Installer', $true)
     }
 
     AfterAll {
@@ -133,12 +135,12 @@ Describe 'The module, installed from a clone' -Tag Quick {
     }
 
     It 'is found by its name, and replaces an older copy of its version as a whole' {
-        $folder = Use-Home { [PgCluster.Build.Installer]::Install($packed, 'user') }
+        $folder = Use-Home { $installer::Install($packed, 'user') }
         $folder | Should -Be ([IO.Path]::Combine($place, '.local', 'share', 'powershell', 'Modules', 'PgCluster', $version))
         Use-Home { Invoke-Fresh 'Import-Module PgCluster; (Get-Module PgCluster).ModuleBase' } | Should -Be $folder
 
         Set-Content (Join-Path $folder 'left-over.txt') 'of an older copy'
-        Use-Home { [PgCluster.Build.Installer]::Install($packed, 'user') } | Should -Be $folder
+        Use-Home { $installer::Install($packed, 'user') } | Should -Be $folder
         $files = { param($Root) Get-ChildItem $Root -Recurse -File | ForEach-Object { [IO.Path]::GetRelativePath($Root, $_.FullName) } |
             Sort-Object }
         & $files $folder | Should -Be (& $files $packed)
@@ -146,7 +148,7 @@ Describe 'The module, installed from a clone' -Tag Quick {
     }
 
     It 'refuses a scope that it does not know' {
-        { [PgCluster.Build.Installer]::Install($packed, 'machine') } | Should -Throw '*--scope is user or all*'
+        { $installer::Install($packed, 'machine') } | Should -Throw '*--scope is user or all*'
     }
 }
 

@@ -50,7 +50,7 @@ for ($i = 0; $i -lt $types.Count; $i++) {
 }
 
 # The public API of the two libraries. Name= marks a setter, :Name a base type, and ? an optional parameter.
-$context = [Runtime.Loader.AssemblyLoadContext]::new('surface', $true)
+$context = & "$PSScriptRoot/../../Support/New-LoadContext.ps1" surface
 $types.Clear()
 $libraries = foreach ($name in 'PgCluster.Switchover', 'PgCluster.Handoff') {
     $context.LoadFromAssemblyPath((Get-Item "$Bin/$name/*/$name.dll" | Sort-Object LastWriteTime)[-1].FullName)
