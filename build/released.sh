@@ -3,7 +3,7 @@
 # Builds a release from the repository's history once, and prints the directory that holds the result:
 #
 #   build/released.sh agent COMMIT      pgcluster, as .NET assemblies with their runtime
-#   build/released.sh package COMMIT    pgcluster_0.0.1_previous.deb of that agent
+#   build/released.sh package COMMIT    pgcluster_0.0.1_previous.deb, with the native agent
 #   build/released.sh module COMMIT     the module PgCluster, with its native agent and Debian package
 
 set -euo pipefail
@@ -37,7 +37,8 @@ publish_agent() {
 
 pack_agent() {
     mkdir -p "$1" root/{DEBIAN,usr/bin,lib/systemd/system}
-    publish_agent root/usr/lib/pgcluster
+    dotnet publish src/PgCluster.Agent -c Release --use-current-runtime -p:NativeAgent=true -v quiet -nodeReuse:false -o native
+    install -D native/pgcluster root/usr/lib/pgcluster/pgcluster
     ln -s ../lib/pgcluster/pgcluster root/usr/bin/pgcluster
     cp packaging/systemd/* root/lib/systemd/system
     install packaging/debian/{postinst,prerm,postrm} root/DEBIAN
