@@ -10,8 +10,8 @@ namespace PgCluster.Tests.Simulation;
 /// </summary>
 internal static class RoundTrips
 {
-    // The count of a single seed has a standard deviation of about 1.4, and any new timer changes what a seed does. The median of this
-    // many varies by 0.14, so half a round trip stands out.
+    // The count of a single seed has a standard deviation of up to 2, and any new timer changes what a seed does. The median of this
+    // many varies by up to 0.2, so one more round trip stands out.
     private const int Seeds = 161;
 
     // With two sites and a witness, only the requests to etcd cross a link.

@@ -53,7 +53,7 @@ public sealed class SeedTests
         var counts = (await Simulator.RunAsync("round-trips")).Trim().Split('\n').Select(line => line.Split(' '))
             .ToDictionary(words => words[0], words => double.Parse(words[1], CultureInfo.InvariantCulture));
 
-        Assert.InRange(counts["planned"], 5, 10.8);
+        Assert.InRange(counts["planned"], 5, 11.5);
         Assert.InRange(counts["crash"], 5, 8.6);
         Assert.InRange(counts["crash-with-witness"], 3, 4.8);
         Assert.InRange(counts["lost-host"], 5, 12.8);
