@@ -18,7 +18,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     private TimeSpan _killAt;
     private TimeSpan? _freezeAt;
     private SimulatedProcess? _frozen;
-    private (TimeSpan At, Postmaster Server)? _abandoned;
+    private AbandonedDeadlines? _abandoned;
 
     public SimulatedGuard(Server server)
     {
@@ -44,7 +44,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public bool IsArmed { get; private set; }
 
-    public TimeSpan? UntilDeadline => (IsArmed ? _killAt : AbandonedAt) - _server.World.Now;
+    public TimeSpan? UntilDeadline => (IsArmed ? _killAt : Abandoned?.KillAt) - _server.World.Now;
 
     /// <summary>Called whenever an agent sets the deadline.</summary>
     public Action? OnArmed { get; set; }
@@ -58,12 +58,12 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     public SimulatedProcess Process => _process;
 
     /// <summary>True while a stall or its death has made it miss the deadline of the leader lease.</summary>
-    public bool HasMissedKill => (_stalls > 0 && IsArmed && _server.World.Now > _killAt) || _server.World.Now > AbandonedAt;
+    public bool HasMissedKill => (_stalls > 0 && IsArmed && _server.World.Now > _killAt) || _server.World.Now > Abandoned?.KillAt;
 
     /// <summary>The same for the standby lease.</summary>
-    public bool HasMissedFreeze => _stalls > 0 && IsArmed && _server.World.Now > _freezeAt;
+    public bool HasMissedFreeze => (_stalls > 0 && IsArmed && _server.World.Now > _freezeAt) || _server.World.Now > Abandoned?.FreezeAt;
 
-    private TimeSpan? AbandonedAt => _abandoned is var (at, server) && server == _server.Postmaster ? at : null;
+    private AbandonedDeadlines? Abandoned => _abandoned?.Server == _server.Postmaster ? _abandoned : null;
 
     public void Stall()
     {
@@ -97,7 +97,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
             return;
         }
 
-        var abandoned = IsArmed && _server.Postmaster is { } running ? (_killAt, running) : _abandoned;
+        var abandoned = IsArmed && _server.Postmaster is { } running ? new(_killAt, _freezeAt, running) : _abandoned;
         Disarm();
         FreezeAfter(null);
         Note = "";
@@ -166,4 +166,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
             });
         }
     }
+
+    /// <summary>What a dead watchdog should have enforced, after a new agent has cleared the shared file.</summary>
+    private sealed record AbandonedDeadlines(TimeSpan KillAt, TimeSpan? FreezeAt, Postmaster Server);
 }
