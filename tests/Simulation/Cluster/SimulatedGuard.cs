@@ -18,7 +18,10 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     private TimeSpan _killAt;
     private TimeSpan? _freezeAt;
     private SimulatedProcess? _frozen;
-    private AbandonedDeadlines? _abandoned;
+    private (TimeSpan At, Postmaster Server)? _abandoned;
+
+    // The standby lease's deadline that a new agent has cleared from the file of a dead watchdog.
+    private TimeSpan? _abandonedFreezeAt;
 
     public SimulatedGuard(Server server)
     {
@@ -44,7 +47,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
 
     public bool IsArmed { get; private set; }
 
-    public TimeSpan? UntilDeadline => (IsArmed ? _killAt : Abandoned?.KillAt) - _server.World.Now;
+    public TimeSpan? UntilDeadline => (IsArmed ? _killAt : AbandonedAt) - _server.World.Now;
 
     /// <summary>Called whenever an agent sets the deadline.</summary>
     public Action? OnArmed { get; set; }
@@ -58,12 +61,14 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     public SimulatedProcess Process => _process;
 
     /// <summary>True while a stall or its death has made it miss the deadline of the leader lease.</summary>
-    public bool HasMissedKill => (_stalls > 0 && IsArmed && _server.World.Now > _killAt) || _server.World.Now > Abandoned?.KillAt;
+    public bool HasMissedKill => (_stalls > 0 && IsArmed && _server.World.Now > _killAt) || _server.World.Now > AbandonedAt;
 
     /// <summary>The same for the standby lease.</summary>
-    public bool HasMissedFreeze => (_stalls > 0 && IsArmed && _server.World.Now > _freezeAt) || _server.World.Now > Abandoned?.FreezeAt;
+    public bool HasMissedFreeze => _stalls > 0 && _server.World.Now > DueFreezeAt;
 
-    private AbandonedDeadlines? Abandoned => _abandoned?.Server == _server.Postmaster ? _abandoned : null;
+    private TimeSpan? DueFreezeAt => _abandonedFreezeAt ?? (IsArmed ? _freezeAt : null);
+
+    private TimeSpan? AbandonedAt => _abandoned is var (at, server) && server == _server.Postmaster ? at : null;
 
     public void Stall()
     {
@@ -97,11 +102,13 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
             return;
         }
 
-        var abandoned = IsArmed && _server.Postmaster is { } running ? new(_killAt, _freezeAt, running) : _abandoned;
+        var abandoned = IsArmed && _server.Postmaster is { } running ? (_killAt, running) : _abandoned;
+        var freezeAt = DueFreezeAt;
         Disarm();
         FreezeAfter(null);
         Note = "";
         _abandoned = abandoned;
+        _abandonedFreezeAt = freezeAt;
     }
 
     public Task EnsureAsync(CancellationToken cancellationToken)
@@ -130,6 +137,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     public void FreezeAfter(TimeSpan? fromNow)
     {
         _freezeAt = _server.World.Now + fromNow;
+        _abandonedFreezeAt = null;
         _freezeDeadline.Change(fromNow > TimeSpan.Zero ? fromNow.Value : Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         SetOverdue(fromNow <= TimeSpan.Zero);
     }
@@ -138,6 +146,7 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
     {
         IsArmed = false;
         _abandoned = null;
+        _abandonedFreezeAt = null;
         _deadline.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         SetOverdue(_isOverdue);
     }
@@ -166,7 +175,4 @@ internal sealed class SimulatedGuard : ISoftwareWatchdog
             });
         }
     }
-
-    /// <summary>What a dead watchdog should have enforced, after a new agent has cleared the shared file.</summary>
-    private sealed record AbandonedDeadlines(TimeSpan KillAt, TimeSpan? FreezeAt, Postmaster Server);
 }

@@ -16,7 +16,20 @@ internal static class RestartScenarios
         new(ClusterSetup.Shipped(5), new("agent-restarts-during-a-slow-promotion", RestartDuringPromotionAsync)),
         new(WithoutStandbyLease, new("etcd-lost-while-an-abandoned-term-is-resumed", LoseEtcdDuringResumptionAsync)),
         new(Shipped, new("replaced-primary-restarts-its-agent-while-etcd-is-full", RestartWhileFullAsync)),
+        new(Shipped, new("frozen-agent-is-reloaded-beside-a-dead-watchdog", ReloadFrozenAgentAsync)),
     ];
+
+    /// <summary>The successor clears the watchdog's file, but cannot take over. Nothing enforces the standby lease meanwhile.</summary>
+    private static async Task ReloadFrozenAgentAsync(Scene scene)
+    {
+        var agent = scene.Victim.Agent!.Process;
+        scene.Victim.Guard.KillProcess();
+        agent.Freeze();
+        var reload = scene.Victim.ReloadAgentAsync();
+        await scene.WaitAsync(Seconds(6), Seconds(7));
+        agent.Thaw();
+        await reload;
+    }
 
     /// <summary>The only node with the new timeline is silent for 5 s, far less than failover.follow_timeout.</summary>
     private static Task RevertBesideRestartAsync(Scene scene) => RevertAsync(scene, silencesFollower: true);
