@@ -14,17 +14,16 @@ sealed partial record AgentFiles(HostArchitecture Architecture, string Program, 
         .Max(match => Version.Parse(match.Groups[1].Value)) ?? throw new BuildException($"{Program} is not linked with glibc");
 
     /// <summary>Writes the files below <paramref name="root"/>.</summary>
-    /// <param name="unitFolder">The distribution's folder for systemd's units.</param>
-    /// <param name="zshFolder">Its folder for zsh's completion functions.</param>
-    public async Task WriteAsync(
-        Repository repository, string root, string unitFolder, string zshFolder, TextWriter log, CancellationToken cancellationToken)
+    /// <param name="zshFolder">The distribution's folder for zsh's completion functions.</param>
+    public async Task WriteAsync(Repository repository, string root, string zshFolder, TextWriter log, CancellationToken cancellationToken)
     {
         Copy(Program, root, "usr/lib/pgcluster/pgcluster", Files.Executable);
         Files.MakeFolder(Path.Combine(root, "usr/bin"));
         File.CreateSymbolicLink(Path.Combine(root, "usr/bin/pgcluster"), "../lib/pgcluster/pgcluster");
         foreach (var unit in Directory.EnumerateFiles(repository.Path("packaging", "systemd")))
         {
-            Copy(unit, root, $"{unitFolder}/{Path.GetFileName(unit)}");
+            // Not in /lib, which is a link on most systems. Unpacking the package into / would replace the link with a directory.
+            Copy(unit, root, $"usr/lib/systemd/system/{Path.GetFileName(unit)}");
         }
 
         Compress(repository.Path("packaging", "man", "pgcluster.1"), root, "usr/share/man/man1/pgcluster.1.gz");

@@ -16,7 +16,7 @@ sealed class DebianPackage(Repository repository, TextWriter log)
         Files.Remove(root);
         try
         {
-            await agent.WriteAsync(repository, root, "lib/systemd/system", "usr/share/zsh/vendor-completions", log, cancellationToken);
+            await agent.WriteAsync(repository, root, "usr/share/zsh/vendor-completions", log, cancellationToken);
             AgentFiles.Copy(Source("copyright"), root, "usr/share/doc/pgcluster/copyright");
             AgentFiles.Copy(Source("lintian-overrides"), root, "usr/share/lintian/overrides/pgcluster");
 

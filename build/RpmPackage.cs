@@ -13,7 +13,7 @@ sealed class RpmPackage(Repository repository, TextWriter log)
         var files = Path.Combine(work, "files");
         try
         {
-            await agent.WriteAsync(repository, files, "usr/lib/systemd/system", "usr/share/zsh/site-functions", log, cancellationToken);
+            await agent.WriteAsync(repository, files, "usr/share/zsh/site-functions", log, cancellationToken);
             AgentFiles.Copy(repository.Path("LICENSE"), files, "usr/share/doc/pgcluster/LICENSE");
             string[] macros =
             [

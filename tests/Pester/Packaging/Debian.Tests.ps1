@@ -19,6 +19,10 @@ Describe 'The package of the agent' -Skip:(-not $possible) {
         gzip --decompress --stdout "$root/usr/share/man/man1/pgcluster.1.gz" | Should -Contain '.SH NAME'
     }
 
+    It 'has all files in /usr, so that unpacking it replaces no link such as /lib' {
+        (Get-ChildItem $root).Name | Should -Be usr
+    }
+
     It 'has completion for <Shell>' -ForEach @(
         @{ Shell = 'bash'; File = 'bash-completion/completions/pgcluster' }
         @{ Shell = 'zsh'; File = 'zsh/vendor-completions/_pgcluster' }
@@ -29,7 +33,7 @@ Describe 'The package of the agent' -Skip:(-not $possible) {
     }
 
     It 'has units that systemd accepts' -Skip:(-not (Get-Command systemd-analyze -ErrorAction Ignore)) {
-        $units = foreach ($unit in Get-ChildItem "$root/lib/systemd/system") {
+        $units = foreach ($unit in Get-ChildItem "$root/usr/lib/systemd/system") {
             (Get-Content -Raw $unit).Replace('=/usr/lib/pgcluster/', "=$root/usr/lib/pgcluster/") | Set-Content $unit
             $unit.FullName
         }
@@ -52,7 +56,7 @@ Describe 'The package of the agent' -Skip:(-not $possible) {
     }
 
     It 'starts no agent before the data are mounted' {
-        Get-Content "$root/lib/systemd/system/pgcluster-supervise.service" |
+        Get-Content "$root/usr/lib/systemd/system/pgcluster-supervise.service" |
             Should -Contain 'RequiresMountsFor=/var/lib/postgresql /var/lib/pgsql'
     }
 }
