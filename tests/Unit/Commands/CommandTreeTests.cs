@@ -128,8 +128,29 @@ public sealed partial class CommandTreeTests
     [InlineData("failover --writers=-1", "negative")]
     [InlineData("suspend --for 1m", "--reason")]
     [InlineData("completion csh", "bash")]
+    [InlineData("daemons stop --timeout abc", "invalid value 'abc' for --timeout")]
+    [InlineData("daemons upgrade --drain-timeout 25h", "between 0 and 86400")]
     public void A_bad_value_is_a_parse_error(string line, string expected) =>
         Assert.Contains(CommandTree.Root.Parse(line.Split(' ')).Errors, e => e.Message.Contains(expected, StringComparison.Ordinal));
+
+    [Theory]
+    [InlineData("5x")]
+    [InlineData("")]
+    [InlineData("99999999999999999999")]
+    public void Every_numeric_option_reports_an_invalid_value_as_a_parse_error(string value)
+    {
+        Type[] numeric = [typeof(int), typeof(long), typeof(TimeSpan)];
+        var options = CommandList.All.SelectMany(c => c.Command.Options, (c, option) => (c.Path, Option: option))
+            .Where(o => numeric.Contains(Nullable.GetUnderlyingType(o.Option.ValueType) ?? o.Option.ValueType))
+            .ToList();
+
+        Assert.NotEmpty(options);
+        Assert.All(options, o =>
+        {
+            var parsed = CommandTree.Root.Parse([.. o.Path.Split(' '), o.Option.Name, value]);
+            Assert.Contains(parsed.Errors, error => error.Message.Contains(o.Option.Name, StringComparison.Ordinal));
+        });
+    }
 
     static IEnumerable<string> Violations(string path, Command command)
     {

@@ -173,7 +173,9 @@ internal static class DaemonsCommand
         var option = DurationOption.Create(name, help);
         option.Validators.Add(result =>
         {
-            if (result.GetValueOrDefault<TimeSpan?>() is { } time && (time < TimeSpan.Zero || time > TimeSpan.FromDays(1)))
+            // The result has no value if its text is invalid, which the option's parser reports.
+            var times = result.Tokens.Select(token => DurationText.TryReadTyped(token.Value));
+            if (times.Any(time => time < TimeSpan.Zero || time > TimeSpan.FromDays(1)))
             {
                 result.AddError($"{name} must be between 0 and 86400 seconds.");
             }
