@@ -28,8 +28,16 @@ internal sealed class DescriptorHandle : SafeHandleMinusOneIsInvalid
         try
         {
             // Any asynchronous call sets O_NONBLOCK on all duplicates. .NET would take that for the caller's choice, pass it on to accepted
-            // sockets, and refuse them in a NetworkStream. The assignment leaves the flag set, on which other processes rely.
-            return new Socket(copy) { Blocking = true };
+            // sockets, and refuse them in a NetworkStream. After both assignments, .NET emulates blocking calls and leaves the flag set,
+            // on which other processes rely.
+            var socket = new Socket(copy);
+            if (!socket.Blocking)
+            {
+                socket.Blocking = false;
+                socket.Blocking = true;
+            }
+
+            return socket;
         }
         catch (SocketException e)
         {

@@ -247,6 +247,26 @@ public sealed class DescriptorTests : IAsyncDisposable
         Assert.Equal(NonBlocking, Convert.ToInt32(flags.Split('\t')[1], 8) & NonBlocking);
     }
 
+    [Fact]
+    public async Task A_synchronous_read_waits_on_a_connection_that_the_predecessor_used_asynchronously()
+    {
+        var token = TestContext.Current.CancellationToken;
+        var a = await _folder.PartAsync("a");
+        using var server = a.Descriptors.Listen("api", AnyPort);
+        using var ours = a.Descriptors.Connect("upstream", () => Connected(server.LocalEndPoint!));
+        using var peer = await server.AcceptAsync(token);
+        await ours.SendAsync(new byte[1], token);
+        await a.ReadyAsync(token);
+
+        var b = await _folder.PartAsync("b");
+        using var theirs = b.Descriptors.FindConnection("upstream")!;
+        var reading = Task.Run(() => theirs.Receive(new byte[1]), token);
+        await Task.Delay(200, token);
+        await peer.SendAsync(new byte[1], token);
+
+        Assert.Equal(1, await reading);
+    }
+
     private static Socket Connected(EndPoint endPoint)
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
