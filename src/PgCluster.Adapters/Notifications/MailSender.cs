@@ -30,7 +30,10 @@ internal sealed class MailSender(NotificationConfig receiver) : SmtpClient
                 ? receiver.HeloName
                 : await FindFullNameAsync(time, cancellationToken),
         };
-        return await session.DeliverAsync(subject, body, sent, cancellationToken);
+        var delivery = await session.DeliverAsync(subject, body, sent, cancellationToken);
+
+        // A server's answer may have several lines.
+        return delivery with { Error = delivery.Error?.ReplaceLineEndings(" ") };
     }
 
     protected override SslClientAuthenticationOptions GetSslClientAuthenticationOptions(
@@ -183,7 +186,9 @@ internal sealed class MailSender(NotificationConfig receiver) : SmtpClient
             Body = new TextPart("plain") { Text = body },
         };
         mail.From.Add(from);
-        mail.To.AddRange(receiver.To.Select(Mailbox).DistinctBy(to => to.Address, StringComparer.OrdinalIgnoreCase));
+
+        // MailKit sends each encoded address once, and MailRequest counts the answers.
+        mail.To.AddRange(receiver.To.Select(Mailbox).DistinctBy(to => to.GetAddress(idnEncode: true), StringComparer.OrdinalIgnoreCase));
         mail.Headers.Add("Auto-Submitted", "auto-generated");
         return mail;
     }
