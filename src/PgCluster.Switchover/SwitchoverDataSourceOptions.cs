@@ -1,3 +1,4 @@
+using System.Data.Common;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
@@ -76,7 +77,7 @@ public sealed record SwitchoverDataSourceOptions
 
         try
         {
-            return new NpgsqlDataSourceBuilder(address);
+            return new NpgsqlDataSourceBuilder(WithoutMultiplexing(address));
         }
         catch (ArgumentException)
         {
@@ -84,5 +85,23 @@ public sealed record SwitchoverDataSourceOptions
             throw new PgClusterException(
                 Reason.InvalidArgument, $"the address of the {name} database is neither an Npgsql connection string nor a libpq URI");
         }
+    }
+
+    /// <summary>Removes the keywords of Npgsql 10 that Npgsql 11 rejects. They had no effect unless multiplexing was on.</summary>
+    private static string WithoutMultiplexing(string address)
+    {
+        var keywords = new DbConnectionStringBuilder { ConnectionString = address };
+        if (keywords.TryGetValue("Multiplexing", out var value) && bool.TryParse(value as string, out var isOn) && isOn)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "multiplexing is not supported")
+            {
+                Remedy = "remove Multiplexing from the connection string",
+            };
+        }
+
+        keywords.Remove("Multiplexing");
+        keywords.Remove("Write Coalescing Buffer Threshold Bytes");
+        keywords.Remove("WriteCoalescingBufferThresholdBytes");
+        return keywords.ConnectionString;
     }
 }

@@ -294,6 +294,16 @@ public sealed class GateTests(PostgresInstance postgres)
         Assert.DoesNotContain("secret", error.ToString(), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("multiplexing=False")]
+    [InlineData("Write Coalescing Buffer Threshold Bytes=1000")]
+    public void A_keyword_of_Npgsql_10_without_an_effect_is_accepted(string keyword)
+    {
+        var settings = SwitchoverDataSourceOptions.For($"Host=h;{keyword};Password='a; \"b'", null, "1.0.0").Current.ConnectionStringBuilder;
+
+        Assert.Equal(("h", "a; \"b"), (settings.Host, settings.Password));
+    }
+
     private async Task<DatabasePair> PairAsync(params string[] settings)
     {
         var pair = await DatabasePair.CreateAsync(postgres, settings);
