@@ -42,6 +42,29 @@ public sealed class ServerLogReaderTests
             StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("ERROR: [104]: failed:\n       repo1: Permission denied\n       host: x", "[104]: failed: repo1: Permission denied")]
+    [InlineData("P00  ERROR: [104]: failed:\n            repo1: Permission denied", "[104]: failed: repo1: Permission denied")]
+    [InlineData("P00  ERROR: [039]: no way to https://a:x@b\n\tof a statement", "[039]: no way to https:// [...]")]
+    [InlineData("\tERROR: [104]: in a statement\n  indented", null)]
+    public void An_error_of_pgBackRest_is_shown_with_its_cause_at_the_time_of_the_next_message(string output, string? shown)
+    {
+        var folder = Directory.CreateTempSubdirectory().FullName;
+        try
+        {
+            var file = Path.Combine(folder, "server.log");
+            File.WriteAllText(file, $"{output}\n2026-01-02 12:00:00 UTC [7] LOG:  archive command failed with exit code 104\n");
+
+            var lines = _reader.Read(file, folder, Noon, Noon).SkipLast(1);
+
+            Assert.Equal(shown is null ? [] : [new LogLine(Noon, "ERROR", "pgBackRest: " + shown)], lines);
+        }
+        finally
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+    }
+
     [Fact]
     public void The_newest_lines_in_the_time_range_are_read_from_the_collector_file()
     {

@@ -99,15 +99,25 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
         }
 
         DateTimeOffset? first = null;
+        var backupErrors = new PgBackRestErrors();
 
         // A server may write faster than this reads.
         while (stream.Position < length + MostBytes && reader.ReadLine() is { } text)
         {
-            if (Parse(text) is { } line)
+            if (Parse(text) is not { } line)
             {
-                first ??= line.Time;
-                yield return line;
+                backupErrors.Read(text);
+                continue;
             }
+
+            // The server logs the failure of the command next, so the error gets that time.
+            if (backupErrors.Take() is { } error)
+            {
+                yield return new(line.Time, "ERROR", WithoutSecrets(error));
+            }
+
+            first ??= line.Time;
+            yield return line;
         }
 
         if (first > since)

@@ -8,7 +8,8 @@ namespace PgCluster.Engine.Features.Archive;
 internal static class ArchiveChecks
 {
     private const string Name = "Archiver";
-    private const string Repair = "fix archive_command; the server log and pg_stat_archiver show its errors";
+    private const string Repair =
+        "fix archive_command; the server log has its errors, and Get-PgClusterLog -Source Postgres shows those of pgBackRest";
 
     // A segment that has waited this long is held by a command that hangs, or by an archiver that cannot keep up.
     private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
