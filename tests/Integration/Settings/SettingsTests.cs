@@ -56,6 +56,25 @@ public sealed class SettingsTests(SettingsLab lab)
         Assert.True((await lab.PlanAsync(Set(("shared_buffers", "48 MB")))).Plan.HasNothingToDo);
     }
 
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_library_that_was_uninstalled_can_be_removed_from_the_preloaded_ones()
+    {
+        await lab.WaitUntilSoundAsync();
+        var library = Path.Combine(Path.GetTempPath(), $"pgcluster-{Guid.NewGuid():n}.so");
+        var libraries = await lab.AskAsync(await lab.PrimaryAsync(), "SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'");
+        File.Copy(Path.Combine(libraries, "auto_explain.so"), library);
+        var before = await lab.ShowAsync("shared_preload_libraries");
+        await lab.ApplyAsync(Set(("shared_preload_libraries", library)));
+        File.Delete(library);
+
+        var unrelated = await lab.PlanAsync(Set(("shared_buffers", "40MB")));
+        await lab.ApplyAsync(Set(("shared_preload_libraries", before[0])));
+
+        Assert.Contains(unrelated.Plan.Checks, check => check is { Name: "ServerCanStart", Status: CheckStatus.Failed });
+        Assert.Equal(before, await lab.ShowAsync("shared_preload_libraries"));
+    }
+
     [Theory]
     [InlineData("work_mme", "4MB", "did you mean work_mem?")]
     [InlineData("session_preload_libraries", "missing", "a login fails")]

@@ -5,7 +5,14 @@ namespace PgCluster.Engine.Cluster;
 /// <param name="Differences">What would be different in the server that the agent starts.</param>
 /// <param name="Unread">Why the start could not be tried; null when it was.</param>
 /// <param name="Units">The systemd units that concern the server; null where there are none.</param>
-internal sealed record NextStart(IReadOnlyList<string> Obstacles, IReadOnlyList<string> Differences, string? Unread, HostUnits? Units);
+internal sealed record NextStart(IReadOnlyList<string> Obstacles, IReadOnlyList<string> Differences, string? Unread, HostUnits? Units)
+{
+    /// <summary>Removes the obstacles that these settings cause. Such an obstacle names its setting in parentheses.</summary>
+    public NextStart Without(IEnumerable<string> settings) => this with
+    {
+        Obstacles = [.. Obstacles.Where(obstacle => !settings.Any(name => obstacle.Contains($"({name})", StringComparison.Ordinal)))],
+    };
+}
 
 /// <summary>The systemd units that start or stop a node's agent and server.</summary>
 internal sealed record HostUnits

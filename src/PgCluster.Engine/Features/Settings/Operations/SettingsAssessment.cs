@@ -30,7 +30,7 @@ internal sealed class SettingsAssessment
 
         // Plan the restarts for the cluster as it will be after the reload.
         (RestartPlan, Restarts) = RestartChecks.Assess(
-            view with { Nodes = [.. view.Nodes.Select(node => WithPending(node, pending[node.Name]))] },
+            view with { Nodes = [.. view.Nodes.Select(node => WithPending(WithoutObstacles(node, changes), pending[node.Name]))] },
             new() { Nodes = restarts ? [.. pending.Select(node => node.Key)] : [] }, config.Failover, mayRepeat: true);
         var order = Restarts.Nodes.Select(restart => restart.Node).Union(Nodes).ToList();
         Changes =
@@ -142,6 +142,18 @@ internal sealed class SettingsAssessment
     }
 
     /// <summary>The node as it will be after the reload, so that the restart rules see the new values.</summary>
+    /// <summary>Removes the obstacles to a start that come from the old value of a setting. The trial has tested the new one.</summary>
+    private static NodeObservation WithoutObstacles(NodeObservation node, IEnumerable<SettingChange> changes)
+    {
+        if (node.Inspection is not { NextStart: { } start } inspection)
+        {
+            return node;
+        }
+
+        var changed = changes.Where(change => change.Node == node.Name && change.Action != SettingAction.None);
+        return node with { Inspection = inspection with { NextStart = start.Without(changed.Select(change => change.Name)) } };
+    }
+
     private static NodeObservation WithPending(NodeObservation node, IEnumerable<SettingChange> changes) => node.Postgres is not { } server
         ? node
         : node with
