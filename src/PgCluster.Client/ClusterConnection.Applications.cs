@@ -62,6 +62,11 @@ internal sealed partial class ClusterConnection
     public async Task QueryAsync(string node, QueryRequest request, CancellationToken cancellationToken)
     {
         var config = (await _snapshots.NowAsync(cancellationToken)).Config;
+        if (request.Database is null && await _snapshots.FindRedirectAsync(cancellationToken) is { InForce: { InCluster: true } move })
+        {
+            config = config with { Postgres = config.Postgres with { Database = move.Database } };
+        }
+
         await UserQuery.RunAsync(config.Node(node), config, request, cancellationToken);
     }
 

@@ -73,6 +73,25 @@ internal sealed class MemberSnapshots : IAsyncDisposable
         }
     }
 
+    /// <summary>Reads the redirect of a database move. Returns null if there is none, or if etcd does not respond.</summary>
+    public async Task<Redirect?> FindRedirectAsync(CancellationToken cancellationToken)
+    {
+        if (_silentSince is not null)
+        {
+            return null;
+        }
+
+        using var limit = new TimeLimit(_file.Failover.HealthCheckTimeout, _time, cancellationToken);
+        try
+        {
+            return await _store.GetRedirectAsync(limit.Token);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
     /// <summary>
     /// The current members as the leader reaches them. If the link between the sites is cut, this machine may still reach both. A plan must
     /// not rely on the remote site then, so the snapshot treats that site as unreachable.

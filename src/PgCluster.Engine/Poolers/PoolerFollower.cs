@@ -260,12 +260,14 @@ internal sealed class PoolerFollower(
         Redirect announced, IReadOnlyList<PoolerDatabase> databases, CancellationToken cancellationToken)
     {
         // A pooler points to one server, so another application's clients would be sent to a server that lacks their database.
+        var keepsServer = announced is { InCluster: true, PointsOutsideCluster: false };
         var others = databases
             .Where(d => !d.IsConsole && d.Database != announced.SourceDatabase && d.Database != MaintenanceDatabase)
             .Select(d => d.Name)
             .ToArray();
-        var objection = others.Length > 0
-            ? $"the pooler also serves {string.Join(", ", others)}, which would be repointed together with {announced.SourceDatabase}"
+        var objection = others.Length > 0 && !keepsServer
+            ? $"the pooler also serves {string.Join(", ", others)}, which would be repointed together with {announced.SourceDatabase}; "
+                + "give the other applications a pooler of their own, or use -Stop ReadOnly"
             : await config.ObjectionAsync(announced, cancellationToken);
         if (objection is null)
         {

@@ -204,12 +204,16 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData("orders", null, null)]
-    [InlineData("orders", "no template", "no template")]
-    [InlineData("invoices", null, "the pooler also serves app, which would be repointed together with invoices")]
-    public async Task A_pending_redirect_is_validated_but_not_applied(string source, string? objection, string? expected)
+    [InlineData("orders", false, null, null)]
+    [InlineData("orders", false, "no template", "no template")]
+    [InlineData("invoices", true, null, null)]
+    [InlineData(
+        "invoices", false, null,
+        "the pooler also serves app, which would be repointed together with invoices; "
+            + "give the other applications a pooler of their own, or use -Stop ReadOnly")]
+    public async Task A_pending_redirect_is_validated_but_not_applied(string source, bool isInCluster, string? objection, string? expected)
     {
-        var redirect = new Redirect(Guid.NewGuid(), RedirectState.Pending, "db.new", 5433, source, source);
+        var redirect = new Redirect(Guid.NewGuid(), RedirectState.Pending, "db.new", 5433, source, source) { InCluster = isInCluster };
         _config.Objection = objection;
         Publish("10.0.0.1", 4, redirect);
         _values.Writer.Complete();
