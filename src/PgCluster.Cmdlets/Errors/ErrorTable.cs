@@ -56,7 +56,7 @@ public static class ErrorTable
             + "See Get-Help about_PgGuide_troubleshooting for the full commands."),
         Reason.NoQuorum => new(
             "NoQuorum", ErrorCategory.ResourceUnavailable,
-            "Start enough etcd members to form a majority. PgCluster changes nothing while etcd has no quorum."),
+            "Start enough etcd members to form a majority. If their hosts are lost for good, run Repair-PgCluster -LostNode."),
         Reason.AccessDenied => new(
             "AccessDenied", ErrorCategory.PermissionDenied,
             "Check the user name, its password file and its privileges. Check that the certificate is signed by the cluster's CA. A change "

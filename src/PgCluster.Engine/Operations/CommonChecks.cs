@@ -37,7 +37,7 @@ internal static class CommonChecks
             ? new("StoreQuorum", CheckStatus.Failed, $"etcd did not respond in time, so its quorum is unknown; {healthy}",
                 "try again; check the network and the load of this machine and of etcd, or raise etcd.timeout", Reason.StoreUnavailable)
             : new("StoreQuorum", CheckStatus.Failed, $"etcd has no quorum; {healthy}",
-                "restore the etcd quorum first; the cluster cannot be changed without it", Reason.NoQuorum);
+                "start a majority of etcd's members; if their hosts are lost for good, run Repair-PgCluster -LostNode", Reason.NoQuorum);
     }
 
     /// <summary>A failed check when etcd has reached its space quota; otherwise null.</summary>

@@ -164,6 +164,43 @@ public sealed class ServingTrialTests
             Assert.Single(WraparoundCheck.Judge((await server.Inspection.TryServingAsync(TrialScope.None, [], Token)).Ages!));
     }
 
+    [Fact]
+    public async Task A_server_that_has_read_a_damaged_page_gets_a_warning()
+    {
+        await using var lab = new PostgresLab();
+        var options = await lab.CreatePrimaryAsync("pg01");
+        var server = lab.Open(options);
+        await server.Process.StartAsync(Token);
+        var hasChecksums = await PostgresLab.QueryAsync(options, "SHOW data_checksums") == "on";
+        await PostgresLab.QueryAsync(options, "CREATE TABLE t AS SELECT generate_series(1, 1000)");
+        var table = await PostgresLab.QueryAsync(options, "SELECT pg_relation_filepath('t')");
+        Assert.Empty(await ChecksAsync());
+        await server.Process.StopAsync(ShutdownMode.Fast, Token);
+        if (!hasChecksums)
+        {
+            var enable = new ProgramCommand(
+                Path.Combine(PostgresBinaries.Find(null), "pg_checksums"), ["--enable", "--no-sync", options.DataDirectory]);
+            await ProgramRunner.RunCheckedAsync(
+                enable with { Account = PostgresLab.Account, WorkingDirectory = "/" }, Reason.PostgresUnavailable, TimeSpan.FromMinutes(1),
+                TimeProvider.System, Token);
+        }
+
+        using (var file = File.OpenHandle(Path.Combine(options.DataDirectory, table!), access: FileAccess.Write))
+        {
+            await RandomAccess.WriteAsync(file, "damaged"u8.ToArray(), 4096, Token);
+        }
+
+        await server.Process.StartAsync(Token);
+        await Assert.ThrowsAsync<PostgresException>(() => PostgresLab.QueryAsync(options, "SELECT count(*)::text FROM t"));
+
+        await Poll.UntilAsync("the statistics have the failure", async () => (await ChecksAsync()).Any());
+        var check = Assert.Single(await ChecksAsync());
+        Assert.Equal((CheckStatus.Warning, "postgres"), (check.Status, Assert.Single(check.Objects)));
+
+        async Task<IEnumerable<PreflightCheck>> ChecksAsync() =>
+            DamagedPagesCheck.Judge("pg01", true, (await server.Inspection.TryServingAsync(TrialScope.None, [], Token)).ChecksumFailures);
+    }
+
     [Theory]
     [InlineData("BEGIN; LOCK TABLE pg_class", 12)]
     [InlineData("BEGIN; LOCK TABLE pg_proc", 6)]

@@ -299,8 +299,9 @@ public sealed class GateTests(PostgresInstance postgres)
     [InlineData("Write Coalescing Buffer Threshold Bytes=1000")]
     public void A_keyword_of_Npgsql_10_without_an_effect_is_accepted(string keyword)
     {
-        var settings = SwitchoverDataSourceOptions.For($"Host=h;{keyword};Password='a; \"b'", null, "1.0.0").Current.ConnectionStringBuilder;
+        var options = SwitchoverDataSourceOptions.For($"Host=h;{keyword};Password='a; \"b'", null, "1.0.0");
 
+        var settings = options.Current.ConnectionStringBuilder;
         Assert.Equal(("h", "a; \"b"), (settings.Host, settings.Password));
     }
 

@@ -71,6 +71,11 @@ internal sealed class ServingTrial(ServerInstance server, PostgresConnection con
             WHERE id IS NOT NULL ORDER BY age(id) DESC LIMIT 1))
         """;
 
+    private const string ChecksumFailuresSql = """
+        SELECT coalesce(json_object_agg(coalesce(datname, 'the shared catalogs'), checksum_failures), '{}')
+        FROM pg_stat_database WHERE checksum_failures > 0
+        """;
+
     private readonly AccessReader _access = new(server, control);
     private readonly SemaphoreSlim _trying = new(1, 1);
     private readonly ConcurrentDictionary<TrialSession, Outcome> _outcomes = new();
@@ -130,6 +135,8 @@ internal sealed class ServingTrial(ServerInstance server, PostgresConnection con
         return new(faults, uses.Contains(DatabaseTrial.ReadOnly), access, logins, NeedsOf(uses, facts))
         {
             Ages = (await _access.QueryAsync(AgesSql, cancellationToken)).Deserialize(EngineJson.Default.IdAges),
+            ChecksumFailures = (await _access.QueryAsync(ChecksumFailuresSql, cancellationToken)).EnumerateObject()
+                .ToDictionary(database => database.Name, database => database.Value.GetInt64()),
             Objects = scope == TrialScope.Changed ? [.. _outcomes.Values.SelectMany(outcome => outcome.Result.Objects).Distinct()] : null,
         };
 

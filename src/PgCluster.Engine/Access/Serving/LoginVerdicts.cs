@@ -49,6 +49,7 @@ internal sealed record LoginVerdicts(IReadOnlyList<ServingFault> Faults, IReadOn
         return new(server.Faults, server.IsReadOnly, access, Logins: [], DatabaseNeeds.None)
         {
             Ages = server.Ages,
+            ChecksumFailures = server.ChecksumFailures,
             Verdicts = new([.. faults], [.. poolers], server.Access.Doubt),
         };
     }

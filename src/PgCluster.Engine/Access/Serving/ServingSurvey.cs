@@ -38,6 +38,9 @@ internal sealed record ServingSurvey(
     /// <summary>Null for an agent of version 0.4.0.</summary>
     public IdAges? Ages { get; init; }
 
+    /// <summary>The checksum_failures of each database that has any. Null for an agent of version 0.4.0.</summary>
+    public IReadOnlyDictionary<string, long>? ChecksumFailures { get; init; }
+
     /// <summary>
     /// Digests of the libraries, collations and other objects that were found in the databases. Only for <see cref="TrialScope.Changed"/>,
     /// and null for an agent of version 0.4.0.

@@ -21,13 +21,13 @@ internal static class ServingChecks
         + "at a connection limit, find the sessions with Get-PgActivity; if the refusal is intended, "
         + "terminate the sessions, and drop the role or reject it with Add-PgClusterAccess";
 
-    public static IReadOnlyList<string> Names { get; } = [Databases, Logins, Expiry, WraparoundCheck.Name];
+    public static IReadOnlyList<string> Names { get; } = [Databases, Logins, Expiry, WraparoundCheck.Name, DamagedPagesCheck.Name];
 
     /// <summary>The checks of Test-PgCluster. Other checks report a server that is down.</summary>
     public static IEnumerable<PreflightCheck> Run(ClusterView view) =>
     [
         .. Judge(view, [.. view.Nodes.Where(node => node.AcceptsConnections)], fails: fault => fault.IsCertain), .. Expiring(view),
-        .. WraparoundCheck.Run(view),
+        .. WraparoundCheck.Run(view), .. DamagedPagesCheck.Run(view),
     ];
 
     /// <summary>The checks of nodes that may take the primary's place. A fault that the primary has too is only a warning.</summary>

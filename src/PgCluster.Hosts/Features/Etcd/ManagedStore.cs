@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Operations;
@@ -150,6 +151,12 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
     public async Task<bool> HasKeyAsync(string key, CancellationToken cancellationToken) =>
         // ListAsync removes the prefix from each key. With the whole key as the prefix, the key itself becomes "".
         (await ListAsync(key, cancellationToken)).Contains("");
+
+    public Task<RestoreRecord?> ReadRestoreAsync(CancellationToken cancellationToken) =>
+        UseAsync(async store => RestoreRecord.FromJson((await store.GetAsync(StoreKeys.Restore, cancellationToken))?.Value));
+
+    public Task<Redirect?> ReadRedirectAsync(CancellationToken cancellationToken) =>
+        UseAsync(store => store.GetRedirectAsync(cancellationToken));
 
     /// <summary>The names below a prefix.</summary>
     public Task<string[]> ListAsync(string prefix, CancellationToken cancellationToken) =>

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Access;
 
 namespace PgCluster.Hosts;
@@ -410,6 +411,12 @@ internal sealed class ClusterSetup(HostRequest hosts, ClusterSetupRequest argume
     {
         await Tasks.RunAsync(cluster => PrepareRestoreAsync(cluster, cancellationToken), cancellationToken);
         await Tasks.WaitAsync(nodes: null, UnlimitedTimeout, cancellationToken);
+        if ((await Store.ReadRestoreAsync(cancellationToken))?.ReachedAt is { } reached)
+        {
+            LostCluster.Warnings.Add(new("RestoreTarget", CheckStatus.Warning,
+                $"the restored data is as of {RestorableRanges.Text(reached)}, and later commits were not archived"));
+        }
+
         await Tasks.UseAsync(cluster => cluster.Backups.CompleteRestoreAsync(cancellationToken));
         LostCluster.Forget();
     }

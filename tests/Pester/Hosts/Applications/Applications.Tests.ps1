@@ -21,6 +21,10 @@ Describe 'Applications that need a locale and an extension' -Tag Cluster -Skip:(
         $seen.AfterRestore | Should -BeNullOrEmpty
     }
 
+    It 'are restored with the time of their last commit' {
+        $seen.RestoreWarnings -match 'the restored data is as of 20' | Should -HaveCount 1
+    }
+
     It 'get their settings and access rules back with the data' {
         $seen.Before | Should -Match '^150 77s .*10.0.0.99'
         $seen.After | Should -Be $seen.Before

@@ -80,7 +80,8 @@ Get-PgClusterSession | Disconnect-PgCluster
 Remove-Item shop -Recurse -Force
 bed boot pg05 pg06 pg07
 $fromBackup = @{ BackupRepository = '/mnt/backup/shop'; FromBackup = $true; PassphraseFile = 'passphrase' }
-$null = New-PgCluster shop -Node pg05, pg06, pg07 -AllowFrom 10.0.0.0/24 @fromBackup
+$null = New-PgCluster shop -Node pg05, pg06, pg07 -AllowFrom 10.0.0.0/24 @fromBackup -WarningVariable warnings
+$seen.RestoreWarnings = @($warnings.Message)
 Copy-Item shop/tls/ca.pem application
 $seen.Results += Get-ApplicationResult pg06
 $seen.After = "$(Get-Setting) $((Get-PgClusterAccess | Where-Object Position).Rule)"

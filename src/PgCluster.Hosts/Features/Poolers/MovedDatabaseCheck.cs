@@ -1,0 +1,30 @@
+using PgCluster.Engine.Cluster;
+
+namespace PgCluster.Hosts;
+
+/// <summary>
+/// Refuses a change of postgres.database after a database move. That option names the poolers' only entry that follows the move. Under
+/// another name, the applications would reach the old database through the entry *, and read its outdated rows.
+/// </summary>
+internal static class MovedDatabaseCheck
+{
+    /// <param name="present">The value on each host that has a pooler.</param>
+    /// <returns>Null if the value may be applied.</returns>
+    public static PreflightCheck? Judge(Redirect? redirect, string wanted, IEnumerable<string> present)
+    {
+        // The name of the move's source is always allowed, so that an earlier change can be undone.
+        if (redirect?.InForce is not { } move || wanted == move.SourceDatabase)
+        {
+            return null;
+        }
+
+        if (present.FirstOrDefault(name => name != wanted) is not { } entry)
+        {
+            return null;
+        }
+
+        return new("MovedDatabase", CheckStatus.Failed,
+            $"a database move has repointed the poolers' database {entry} to {move.Database}, and its clients would lose that route",
+            $"set postgres.database back to {entry}", Reason.InvalidConfiguration);
+    }
+}

@@ -1,0 +1,24 @@
+using PgCluster.Engine.Cluster;
+using PgCluster.Hosts;
+
+namespace PgCluster.Tests.Unit.Hosts;
+
+public sealed class MovedDatabaseCheckTests
+{
+    [Theory]
+    [InlineData(null, "shop", "shop2", false)]
+    [InlineData("Pending", "shop", "shop2", false)]
+    [InlineData("Active", "shop", "shop", false)]
+    [InlineData("Active", "shop", "shop2", true)]
+    [InlineData("Active", "shop", "crm", true)]
+    [InlineData("Active", "shop2", "shop", false)]
+    [InlineData("Active", "shop2", "shop2", false)]
+    public void The_name_of_a_moved_database_can_change_only_back(string? state, string present, string wanted, bool isRefused)
+    {
+        var move = state is null ? null : new Redirect(Guid.Empty, Enum.Parse<RedirectState>(state), "pg01", 5432, "shop2", "shop");
+
+        var check = MovedDatabaseCheck.Judge(move, wanted, [wanted, present]);
+
+        Assert.Equal(isRefused ? CheckStatus.Failed : null, check?.Status);
+    }
+}
