@@ -304,7 +304,10 @@ Describe 'A tour of one cluster' -Tag Cluster {
             (Complete-PgSwitchover $old $new).WayBack | Should -BeFalse
         }
         Invoke-Client 'SELECT current_database(), count(*) FROM orders' | Should -Be 'app_new|101'
-        (Invoke-PgQuery 'SELECT current_database() AS name').name | Should -Be app_new
+        $env:PGDATABASE = $null
+        $default = (Invoke-PgQuery 'SELECT current_database() AS name').name
+        $env:PGDATABASE = 'app'
+        $default | Should -Be app_new
     }
 
     It 'holds an election on request when the leader is lost in maintenance mode' {
