@@ -43,6 +43,9 @@ $null = Invoke-AsPostgres 'CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO
 Start-Sleep 2
 $beforeLoss = Get-Date
 Set-Link -Cut
+
+# Both sites reach the repository, and the move would fetch these rows if archive_timeout expired before the power cut.
+ssh (Get-Writable $main) "pkill -STOP -f '^postgres: .*archiver'"
 $null = Invoke-AsPostgres 'INSERT INTO orders VALUES (2), (3)'
 
 # The returning site has a revision of the settings that the new etcd lacks, and must give it up.
@@ -103,7 +106,12 @@ $seen.LastSegment = ssh $seen.BehindCut 'cd /; runuser -u postgres -- psql -XAtc
 Set-Link
 $seen.StopSeconds = (Measure-Command { Wait-Until { -not (Get-Writable $seen.BehindCut) } 'the old primary to stop' }).TotalSeconds
 Wait-Healthy
-$seen.Rewound = @(Get-PgClusterHistory | Where-Object Kind -EQ rejoin | Select-Object -First 3).Why
+
+# An agent records a rejoin after its server streams.
+Wait-Until {
+    $seen.Rewound = @(Get-PgClusterHistory | Where-Object Kind -EQ rejoin | Select-Object -First 3).Why
+    @($seen.Rewound -match '^pg0[456]: ').Count -eq 3
+} 'the history to have the three rejoins'
 
 Write-Phase 'a new cluster directory from a host whose file names the replaced etcd'
 Remove-Item shop -Recurse -Force
