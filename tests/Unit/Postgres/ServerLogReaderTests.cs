@@ -44,7 +44,9 @@ public sealed class ServerLogReaderTests
 
     [Theory]
     [InlineData("ERROR: [104]: failed:\n       repo1: Permission denied\n       host: x", "[104]: failed: repo1: Permission denied")]
-    [InlineData("P00  ERROR: [104]: failed:\n            repo1: Permission denied", "[104]: failed: repo1: Permission denied")]
+    [InlineData(
+        "2026-01-02 12:59:59.499 P00  ERROR: [104]: failed:\n                                    repo1: Permission denied",
+        "[104]: failed: repo1: Permission denied")]
     [InlineData("P00  ERROR: [039]: no way to https://a:x@b\n\tof a statement", "[039]: no way to https:// [...]")]
     [InlineData("\tERROR: [104]: in a statement\n  indented", null)]
     public void An_error_of_pgBackRest_is_shown_with_its_cause_at_the_time_of_the_next_message(string output, string? shown)

@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// Finds the errors that pgBackRest prints into the server's log as archive_command or restore_command. They have no time, and PostgreSQL
-/// logs only the exit code.
+/// Finds the errors that pgBackRest prints into the server's log as archive_command or restore_command. Their time has no zone or is
+/// missing, and PostgreSQL logs only the exit code.
 /// </summary>
 internal sealed partial class PgBackRestErrors
 {
@@ -38,6 +38,6 @@ internal sealed partial class PgBackRestErrors
     }
 
     // A client cannot forge such a line, because PostgreSQL indents the further lines of a message with a tab.
-    [GeneratedRegex(@"^(P[0-9]{2} +)?ERROR: (?<message>\[[0-9]{3}\]: .*)")]
+    [GeneratedRegex(@"^([0-9-]{10} [0-9:.]{12} )?(P[0-9]{2} +)?ERROR: (?<message>\[[0-9]{3}\]: .*)")]
     private static partial Regex FirstLine();
 }
