@@ -47,12 +47,18 @@ internal sealed partial class ClusterConnection
             Target = readOnly ? DirectTarget.PreferStandby : DirectTarget.Primary,
         };
         var advice = DirectAdvice.For(driver, config, login, site is null ? null : config.SiteNamed(site));
-        if (readOnly)
+        List<string> warnings = [.. advice.Warnings];
+        if ((await _snapshots.FindRedirectAsync(cancellationToken))?.InForce is { } move && move.IsFrom(login.Database, config))
         {
-            return (advice.ConnectionString, advice.Warnings);
+            warnings.Add($"a database move has replaced the database {login.Database} with {move}, so its rows may be outdated");
         }
 
-        return (advice.ConnectionString, [.. advice.Warnings, .. await FindPrimaryWithoutAddressAsync(config, cancellationToken)]);
+        if (readOnly)
+        {
+            return (advice.ConnectionString, warnings);
+        }
+
+        return (advice.ConnectionString, [.. warnings, .. await FindPrimaryWithoutAddressAsync(config, cancellationToken)]);
     }
 
     /// <inheritdoc cref="SqlScript.FindUnused"/>

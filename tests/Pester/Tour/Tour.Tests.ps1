@@ -308,6 +308,10 @@ Describe 'A tour of one cluster' -Tag Cluster {
         $default = (Invoke-PgQuery 'SELECT current_database() AS name').name
         $env:PGDATABASE = 'app'
         $default | Should -Be app_new
+        $null = Get-PgConnectionString -Direct -WarningVariable warnings 3>$null
+        "$warnings" | Should -Match 'has replaced the database app '
+        $null = Get-PgConnectionString -Direct -Database app_new -WarningVariable warnings 3>$null
+        "$warnings" | Should -Not -Match 'has replaced'
     }
 
     It 'holds an election on request when the leader is lost in maintenance mode' {

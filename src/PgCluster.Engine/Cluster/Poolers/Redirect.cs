@@ -48,6 +48,13 @@ internal sealed record Redirect(Guid RunId, RedirectState State, string Host, in
         PrimaryAddress.TryParse(Host is null ? null : new PrimaryAddress(Host, Port).ToHostAndPort(), out _)
         && !string.IsNullOrEmpty(Database) && !string.IsNullOrEmpty(SourceDatabase) && Before is not { IsUsable: false };
 
+    /// <summary>True for a database of this cluster that the clients have left, by this move or by an earlier one.</summary>
+    internal bool IsFrom(string database, ClusterConfig config)
+    {
+        var isTarget = InCluster && database == Database;
+        return !isTarget && (database == SourceDatabase || database == config.Postgres.Database);
+    }
+
     /// <summary>Keeps the current server while it is writable. Otherwise changes to the writable server, if there is exactly one.</summary>
     internal Redirect AtPrimary(IReadOnlyList<PrimaryAddress> writable)
     {
