@@ -56,7 +56,11 @@ internal static class ServingRule
         logins.Select(new LoginRule(server).Judge).OfType<ServingFault>().Distinct();
 
     public static int CountFaults(ServingSurvey server) =>
-        DatabaseFaults(server).Concat(LoginFaults(server.Access, server.Logins)).Count(fault => fault.CountsAgainstPromotion());
+        DatabaseFaults(server).Concat(LoginFaults(server.Access, server.Logins)).Count(fault => fault.CountsAgainstPromotion())
+        + CountDamagedDatabases(server);
+
+    /// <summary>Each of them ranks a node lower, as a fault does.</summary>
+    public static int CountDamagedDatabases(ServingSurvey? server) => server?.ChecksumFailures?.Count ?? 0;
 
     /// <summary>One sentence for each cause, because hundreds of databases may share one.</summary>
     public static IEnumerable<(string Text, string[] Subjects)> DescribeDatabases(IEnumerable<ServingFault> faults) =>

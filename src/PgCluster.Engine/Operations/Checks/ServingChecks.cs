@@ -39,7 +39,8 @@ internal static class ServingChecks
             fails: fault => fault.CountsAgainstPromotion() && !fault.IsAmong(excused));
     }
 
-    public static int CountFaults(ClusterView view, NodeObservation node) => FaultsOf(view, node).Count(f => f.CountsAgainstPromotion());
+    public static int CountFaults(ClusterView view, NodeObservation node) =>
+        FaultsOf(view, node).Count(f => f.CountsAgainstPromotion()) + ServingRule.CountDamagedDatabases(node.Serving);
 
     /// <summary>The databases that a restart of these nodes would put out of service.</summary>
     public static IEnumerable<PreflightCheck> OfRestart(IEnumerable<NodeObservation> nodes) =>

@@ -34,7 +34,8 @@ internal static class FailoverSideEffects
             yield return request.Force ? check with { Status = CheckStatus.Warning } : check;
         }
 
-        foreach (var serving in ServingChecks.OfSuccessors(view, name => name == target))
+        var damage = DamagedPagesCheck.Run(view).Where(check => check.Node == target);
+        foreach (var serving in ServingChecks.OfSuccessors(view, name => name == target).Concat(damage))
         {
             yield return request.Force && serving.Status == CheckStatus.Failed ? serving with { Status = CheckStatus.Warning } : serving;
         }
