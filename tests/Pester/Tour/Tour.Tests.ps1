@@ -118,13 +118,14 @@ Describe 'A tour of one cluster' -Tag Cluster {
     }
 
     It 'finds and terminates a blocking session' {
-        $null = Start-Client 'BEGIN; LOCK orders;'
+        # After its online restart, PgBouncer 1.18 no longer passes a client's name to the server connections that it has inherited.
+        $null = Start-Client 'BEGIN; SET LOCAL application_name = locker; LOCK orders;'
         Wait-Until { Get-PgActivity | Where-Object Query -Like 'LOCK*' } 'the lock'
         $reader = Start-Client 'SELECT FROM orders; \q'
         Wait-Until { Get-PgActivity | Where-Object IsRootBlocker } 'a blocked reader'
         $blocker = Get-PgActivity | Where-Object IsRootBlocker
         $blocker.Duration | Should -BeGreaterThan ([timespan]::Zero)
-        $blocker.ApplicationName | Should -Be psql
+        $blocker.ApplicationName | Should -Be locker
         Get-PgActivity | Where-Object IsRootBlocker | Stop-PgActivity | Assert-Success
         Wait-Until { $reader.HasExited } 'the reader to finish'
         Stop-Client
