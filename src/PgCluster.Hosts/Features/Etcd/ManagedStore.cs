@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
-using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Features.Sites;
 using PgCluster.Engine.Operations;

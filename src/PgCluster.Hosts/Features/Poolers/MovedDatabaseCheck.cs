@@ -1,5 +1,3 @@
-using PgCluster.Engine.Cluster;
-
 namespace PgCluster.Hosts;
 
 /// <summary>
