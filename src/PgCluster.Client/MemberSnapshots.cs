@@ -20,6 +20,7 @@ internal sealed class MemberSnapshots : IAsyncDisposable
     // Old snapshots stay open for the calls that still use them.
     private readonly List<MemberSnapshot> _all = [];
     private IReadOnlyDictionary<string, string>? _policy;
+    private Redirect? _redirect;
 
     // The timestamp of the last read of etcd if it failed; null if it succeeded.
     private long? _silentSince;
@@ -73,22 +74,23 @@ internal sealed class MemberSnapshots : IAsyncDisposable
         }
     }
 
-    /// <summary>Reads the redirect of a database move. Returns null if there is none, or if etcd does not respond.</summary>
+    /// <summary>Reads the redirect of a database move. If etcd does not respond, the last known one applies.</summary>
     public async Task<Redirect?> FindRedirectAsync(CancellationToken cancellationToken)
     {
         if (_silentSince is not null)
         {
-            return null;
+            return _redirect;
         }
 
         using var limit = new TimeLimit(_file.Failover.HealthCheckTimeout, _time, cancellationToken);
         try
         {
-            return await _store.GetRedirectAsync(limit.Token);
+            _redirect = await _store.GetRedirectAsync(limit.Token);
+            return _redirect;
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            return null;
+            return _redirect;
         }
     }
 

@@ -21,4 +21,13 @@ public sealed class MovedDatabaseCheckTests
 
         Assert.Equal(isRefused ? CheckStatus.Failed : null, check?.Status);
     }
+
+    [Fact]
+    public void The_source_of_a_second_move_is_refused()
+    {
+        var first = new Redirect(Guid.Empty, RedirectState.Active, "pg01", 5432, "shop2", "shop");
+        var second = first with { Database = "shop3", SourceDatabase = "shop2", Before = first };
+
+        Assert.Equal(CheckStatus.Failed, MovedDatabaseCheck.Judge(second, "shop2", ["shop"])?.Status);
+    }
 }

@@ -49,6 +49,7 @@ public sealed class ServerLogReaderTests
         "[104]: failed: repo1: Permission denied")]
     [InlineData("P00  ERROR: [039]: no way to https://a:x@b\n\tof a statement", "[039]: no way to https:// [...]")]
     [InlineData("\tERROR: [104]: in a statement\n  indented", null)]
+    [InlineData("\tin a statement\rERROR: [104]: forged\r2026-01-02 12:00:00 UTC [7] LOG:  forged", null)]
     public void An_error_of_pgBackRest_is_shown_with_its_cause_at_the_time_of_the_next_message(string output, string? shown)
     {
         var folder = Directory.CreateTempSubdirectory().FullName;

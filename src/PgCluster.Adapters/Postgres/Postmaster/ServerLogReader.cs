@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Process;
 
@@ -95,14 +96,14 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
         if (length > MostBytes)
         {
             stream.Position = length - MostBytes;
-            reader.ReadLine();
+            ReadLine(reader);
         }
 
         DateTimeOffset? first = null;
         var backupErrors = new PgBackRestErrors();
 
         // A server may write faster than this reads.
-        while (stream.Position < length + MostBytes && reader.ReadLine() is { } text)
+        while (stream.Position < length + MostBytes && ReadLine(reader) is { } text)
         {
             if (Parse(text) is not { } line)
             {
@@ -129,6 +130,23 @@ internal sealed partial class ServerLogReader(TimeZoneInfo zone)
         {
             Notes.Add($"{file} has no recognizable log lines; log_line_prefix must begin with %m or %t, and lc_messages must be English");
         }
+    }
+
+    /// <summary>Only a line feed ends a line. PostgreSQL does not indent what a client has put after a carriage return.</summary>
+    private static string? ReadLine(StreamReader reader)
+    {
+        if (reader.Peek() < 0)
+        {
+            return null;
+        }
+
+        var line = new StringBuilder();
+        while (reader.Read() is >= 0 and not '\n' and var character)
+        {
+            line.Append((char)character);
+        }
+
+        return line.ToString().TrimEnd('\r');
     }
 
     /// <summary>Cuts a text at the first match, or at the maximum length, and marks the cut.</summary>

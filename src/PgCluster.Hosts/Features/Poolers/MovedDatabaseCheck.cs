@@ -10,13 +10,14 @@ internal static class MovedDatabaseCheck
     /// <returns>Null if the value may be applied.</returns>
     public static PreflightCheck? Judge(Redirect? redirect, string wanted, IEnumerable<string> present)
     {
-        // The name of the move's source is always allowed, so that an earlier change can be undone.
-        if (redirect?.InForce is not { } move || wanted == move.SourceDatabase)
+        if (redirect?.InForce is not { } move)
         {
             return null;
         }
 
-        if (present.FirstOrDefault(name => name != wanted) is not { } entry)
+        // This undoes an earlier change. The source of a second move is not the name that the applications use.
+        var isOriginalName = move.Before is null && wanted == move.SourceDatabase;
+        if (isOriginalName || present.FirstOrDefault(name => name != wanted) is not { } entry)
         {
             return null;
         }

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Features.Backups;
 using PgCluster.Engine.Access;
+using PgCluster.Engine.Features.Backups;
 
 namespace PgCluster.Hosts;
 
