@@ -8,6 +8,9 @@ internal abstract class HostOperation : Operation
 {
     protected static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(30);
 
+    // The redirect of a database move; null if there is none, or etcd was not read.
+    private Redirect? _redirect;
+
     protected HostOperation(HostRequest request, TimeProvider time)
         : base(time, TimeSpan.Zero, request.Why, request.Actor)
     {
@@ -97,7 +100,9 @@ internal abstract class HostOperation : Operation
             .Union((await Store.ListAsync(StoreKeys.Nodes, cancellationToken)).Where(name => Fleet.RolesOf(name).Node is null));
         var isInMaintenance = await Store.HasKeyAsync(StoreKeys.Suspended, cancellationToken);
         Fleet.Suspended = isInMaintenance ? Fleet.Names : await Store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken);
-        Fleet.PostgresVersion = (await Store.ReadStateAsync(cancellationToken)).Cluster?.MajorVersion;
+        var state = await Store.ReadStateAsync(cancellationToken);
+        Fleet.PostgresVersion = state.Cluster?.MajorVersion;
+        _redirect = state.Redirect;
         Pass(Folder.Revisions.Check("etcd", await Store.ReadRevisionAsync(cancellationToken)));
         Verification.Before = await ClusterConnection.OrNullAsync(Tasks.UseAsync(cluster => cluster.CheckAsync(cancellationToken)));
         Fleet.Needs = await ClusterConnection.OrNullAsync(Tasks.ReadNeedsAsync(cancellationToken));
@@ -116,7 +121,7 @@ internal abstract class HostOperation : Operation
     /// <summary>Lets the hosts check the directory, and warns of the differences that the operation would apply besides its own.</summary>
     protected async Task<bool> ValidateAsync(CancellationToken cancellationToken)
     {
-        if (!Pass(Certificates.FindPending()) || !CheckSuppliedCertificate())
+        if (!Pass(Certificates.FindPending()) || !CheckSuppliedCertificate() || !CheckMovedDatabase())
         {
             return false;
         }
@@ -132,6 +137,16 @@ internal abstract class HostOperation : Operation
         }
 
         return Pass();
+    }
+
+    /// <summary>Checks the directory's postgres.database against the poolers' hosts. Call it after <see cref="ObserveAsync"/>.</summary>
+    protected bool CheckMovedDatabase()
+    {
+        var present = Fleet.Hosts
+            .Select(host => HostRoles.Parse(host.Survey.ConfigText, host.Name))
+            .Where(roles => roles?.Pooler is not null)
+            .Select(roles => roles!.Config.Postgres.Database);
+        return Pass(MovedDatabaseCheck.Judge(_redirect, Folder.Config.Postgres.Database, present));
     }
 
     /// <summary>Checks an external certificate that the directory has, because every operation copies it to the hosts.</summary>

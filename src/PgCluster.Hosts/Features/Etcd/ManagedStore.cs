@@ -154,9 +154,6 @@ internal sealed class ManagedStore(ClusterFolder folder, HostFleet fleet, TimePr
     public Task<RestoreRecord?> ReadRestoreAsync(CancellationToken cancellationToken) =>
         UseAsync(async store => RestoreRecord.FromJson((await store.GetAsync(StoreKeys.Restore, cancellationToken))?.Value));
 
-    public Task<Redirect?> ReadRedirectAsync(CancellationToken cancellationToken) =>
-        UseAsync(store => store.GetRedirectAsync(cancellationToken));
-
     /// <summary>The names below a prefix.</summary>
     public Task<string[]> ListAsync(string prefix, CancellationToken cancellationToken) =>
         UseAsync(async store => (await store.ListAsync(prefix, cancellationToken)).Entries.Select(e => e.Key[prefix.Length..]).ToArray());

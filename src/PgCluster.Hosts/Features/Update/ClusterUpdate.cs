@@ -291,13 +291,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
 
         Pass(EtcdPlacement.After(Folder.Config, [], Fleet.Excluded).Keys.Except(Store.Members.Keys).Select(name => new PreflightCheck(
             EtcdService.MembersCheck, CheckStatus.Warning, $"etcd needs a member on {name}", "run Repair-PgCluster")));
-
-        var presentDatabases = Fleet.Hosts
-            .Select(host => HostRoles.Parse(host.Survey.ConfigText, host.Name))
-            .Where(roles => roles?.Pooler is not null)
-            .Select(roles => roles!.Config.Postgres.Database);
-        Pass(MovedDatabaseCheck.Judge(await Store.ReadRedirectAsync(cancellationToken), Folder.Config.Postgres.Database, presentDatabases));
-
+        CheckMovedDatabase();
         if (Store.ManagesUsers && await Store.AreRolesEnforcedAsync(cancellationToken))
         {
             _outdatedUsers = await Store.OutdatedUsersAsync(cancellationToken);

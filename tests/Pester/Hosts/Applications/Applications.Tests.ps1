@@ -34,6 +34,11 @@ Describe 'Applications that need a locale and an extension' -Tag Cluster -Skip:(
         $seen.Outdated -match 'check DirectoryCurrent' | Should -HaveCount 2
     }
 
+    It 'keep the name of their database after a move' {
+        $seen.Move, $seen.MovedTo | Should -Be Succeeded, moved
+        $seen.Renames -match 'check MovedDatabase' | Should -HaveCount 3
+    }
+
     It 'can be queried with what the first error says to set' {
         $seen.QueryUser | Should -Be postgres
     }

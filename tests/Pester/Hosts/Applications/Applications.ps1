@@ -87,3 +87,17 @@ $seen.Results += Get-ApplicationResult pg06
 $seen.After = "$(Get-Setting) $((Get-PgClusterAccess | Where-Object Position).Rule)"
 $seen.Rows = Invoke-AsPostgres 'SELECT count(*) FROM networks'
 $seen.AfterRestore = Get-Problem
+
+# After a database move, no command may give the poolers another postgres.database.
+Invoke-AsPostgres 'CREATE DATABASE moved OWNER app'
+$options = "sslmode=verify-full&sslrootcert=$PWD/shop/tls/ca.pem&passfile=$PWD/shop/pgpass"
+$old, $new = 'shop', 'moved' | ForEach-Object { "postgresql://postgres@$(Get-Address (Get-PgCluster).Primary)/${_}?$options" }
+$null = New-PgSwitchover $old $new -CopySchema
+$seen.Move = "$((Start-PgSwitchover $old $new -Wait).Outcome)"
+$seen.MovedTo = psql -XAtqc 'SELECT current_database()' (Get-Uri (Get-Address pg06))
+(Get-Content shop/cluster.toml) -replace '^database = .*', 'database = "moved"' | Set-Content shop/cluster.toml
+$seen.Renames = @(
+    "$(Get-ErrorOf { Update-PgCluster })"
+    "$(Get-ErrorOf { Repair-PgCluster })"
+    "$(Get-ErrorOf { Remove-PgClusterNode pg07 -Uninstall })"
+)
