@@ -48,9 +48,10 @@ internal sealed partial class ClusterConnection
         };
         var advice = DirectAdvice.For(driver, config, login, site is null ? null : config.SiteNamed(site));
         List<string> warnings = [.. advice.Warnings];
-        if ((await _snapshots.FindRedirectAsync(cancellationToken))?.InForce is { } move && move.IsFrom(login.Database, config))
+        var redirect = await _snapshots.FindRedirectAsync(cancellationToken);
+        if (WarnOfMove(login.Database, redirect, config) is { } outdated)
         {
-            warnings.Add($"a database move has replaced the database {login.Database} with {move}, so its rows may be outdated");
+            warnings.Add(outdated);
         }
 
         if (readOnly)
@@ -64,16 +65,42 @@ internal sealed partial class ClusterConnection
     /// <inheritdoc cref="SqlScript.FindUnused"/>
     public static IReadOnlyList<string> FindUnusedParameters(QueryRequest request) => SqlScript.FindUnused(request.Sql, request.Parameters);
 
+    /// <summary>
+    /// The database of a query: the caller's, that of libpq's settings, or the one that the applications use in this cluster.
+    /// </summary>
+    /// <param name="named">The caller's database; null for none.</param>
+    /// <returns>The warning is null unless the applications have left that database, or may have.</returns>
+    public async Task<(string Database, string? Warning)> ChooseDatabaseAsync(string? named, CancellationToken cancellationToken)
+    {
+        var config = (await _snapshots.NowAsync(cancellationToken)).Config;
+        var redirect = await _snapshots.FindRedirectAsync(cancellationToken);
+        var ofApplications = redirect?.InForce is { InCluster: true } move ? move.Database : config.Postgres.Database;
+        var database = named ?? UserQuery.FindDefaultDatabase(config.Nodes[0]) ?? ofApplications;
+        return (database, WarnOfMove(database, redirect, config));
+    }
+
     /// <inheritdoc cref="UserQuery"/>
     public async Task QueryAsync(string node, QueryRequest request, CancellationToken cancellationToken)
     {
         var config = (await _snapshots.NowAsync(cancellationToken)).Config;
-        if (request.Database is null && await _snapshots.FindRedirectAsync(cancellationToken) is { InForce: { InCluster: true } move })
+        await UserQuery.RunAsync(config.Node(node), config, request, cancellationToken);
+    }
+
+    /// <summary>The warning for a connection that bypasses the poolers; null if no database move can have replaced that database.</summary>
+    private string? WarnOfMove(string database, Redirect? redirect, ClusterConfig config)
+    {
+        if (redirect?.InForce is { } move && move.IsFrom(database, config))
         {
-            config = config with { Postgres = config.Postgres with { Database = move.Database } };
+            return $"a database move has replaced the database {database} with {move}, so its rows may be outdated";
         }
 
-        await UserQuery.RunAsync(config.Node(node), config, request, cancellationToken);
+        var couldBeMoved = config.Poolers.Count > 0 && database == config.Postgres.Database;
+        if (couldBeMoved && !_snapshots.KnowsRedirect)
+        {
+            return $"etcd does not respond, so it is unknown whether a database move has replaced the database {database}";
+        }
+
+        return null;
     }
 
     /// <summary>

@@ -40,6 +40,9 @@ internal sealed class MemberSnapshots : IAsyncDisposable
     /// <summary>The last known members.</summary>
     public MemberSnapshot Last { get; private set; }
 
+    /// <summary>False until <see cref="FindRedirectAsync"/> has had a response from etcd. Its null then means unknown.</summary>
+    public bool KnowsRedirect { get; private set; }
+
     /// <summary>Reads the current members.</summary>
     public async Task<MemberSnapshot> NowAsync(CancellationToken cancellationToken)
     {
@@ -86,6 +89,7 @@ internal sealed class MemberSnapshots : IAsyncDisposable
         try
         {
             _redirect = await _store.GetRedirectAsync(limit.Token);
+            KnowsRedirect = true;
             return _redirect;
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)

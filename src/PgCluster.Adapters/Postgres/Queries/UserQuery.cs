@@ -65,6 +65,12 @@ internal static class UserQuery
         }
     }
 
+    /// <summary>The database of PGDATABASE or PGSERVICE; null if they name none.</summary>
+    public static string? FindDefaultDatabase(NodeConfig node) => LibpqUri.Parse(AddressOf(node, ConnectionInfo.Empty).ToString()).Database;
+
+    private static ConnectionInfo AddressOf(NodeConfig node, ConnectionInfo info) =>
+        info.With("host", node.Host).With("port", node.Port.ToString(CultureInfo.InvariantCulture));
+
     private static string RemedyOf(bool isLoggedIn, Exception error)
     {
         if (!isLoggedIn)
@@ -134,10 +140,10 @@ internal static class UserQuery
     {
         var proof = ServerProof.Of(config);
         var environment = LibpqEnvironment.Current;
-        var info = proof.AddTo(ConnectionInfo.Empty, null).With("host", node.Host)
-            .With("port", node.Port.ToString(CultureInfo.InvariantCulture)).With("user", request.User ?? "")
-            .With("password", request.Password ?? "");
-        info = info.With("dbname", request.Database ?? LibpqUri.Parse(info.ToString()).Database ?? config.Postgres.Database);
+        var info = AddressOf(node, proof.AddTo(ConnectionInfo.Empty, null))
+            .With("user", request.User ?? "")
+            .With("password", request.Password ?? "")
+            .With("dbname", request.Database ?? config.Postgres.Database);
         var uri = LibpqUri.Parse(info.ToString());
         var settings = uri.ToLoginSettings();
         proof.Apply(info, environment, settings);

@@ -78,7 +78,13 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
             var change = $"Run the SQL on node '{node}' of cluster '{Session}'";
             try
             {
-                var request = Request(node, pipeline);
+                var (database, outdated) = await Client.ChooseDatabaseAsync(Database, cancellationToken);
+                if (outdated is not null && _warned.Add($"{Session}: {outdated}"))
+                {
+                    pipeline.Warning(outdated);
+                }
+
+                var request = Request(node, database, pipeline);
                 if ((await pipeline.ShouldProcessAsync(change, $"{change}?", "Invoke-PgQuery")).Yes)
                 {
                     await Client.QueryAsync(node, request, cancellationToken);
@@ -123,14 +129,14 @@ public sealed class InvokePgQueryCommand : ClusterCmdlet
     /// Builds the request, and warns about converted or unused parameters. It is called before the confirmation, so that -WhatIf shows
     /// those warnings too, and -WarningAction Stop prevents the SQL from running.
     /// </summary>
-    private QueryRequest Request(string node, CmdletPipeline pipeline)
+    private QueryRequest Request(string node, string database, CmdletPipeline pipeline)
     {
         var values = new QueryValues(GivenValues(), Written);
         var request = new QueryRequest(Query)
         {
             Parameters = values.ByName,
             Timeout = Timeout,
-            Database = Database,
+            Database = database,
             User = Credential?.UserName,
             Password = Credential?.GetNetworkCredential().Password,
             Notify = (text, isWarning) => (isWarning ? (Action<string>)pipeline.Warning : pipeline.Verbose)(text),
