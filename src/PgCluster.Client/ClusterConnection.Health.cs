@@ -86,8 +86,8 @@ internal sealed partial class ClusterConnection
     /// <summary>
     /// Checks the cluster's health and its readiness for a failover. An unreachable component is reported as a check result.
     /// </summary>
-    public Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken) =>
-        EvaluateAsync(_ => true, TrialScope.All, cancellationToken);
+    public async Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken) =>
+        (await EvaluateAsync(_ => true, TrialScope.All, cancellationToken)).Checks;
 
     /// <inheritdoc cref="CheckSelection.Apply"/>
     public async Task<IReadOnlyList<PreflightCheck>> CheckSelectedAsync(
@@ -95,8 +95,8 @@ internal sealed partial class ClusterConnection
     {
         include = include ?? [];
         exclude = exclude ?? [];
-        var checks = await EvaluateAsync(name => CheckSelection.Selects(name, include, exclude), TrialScope.All, cancellationToken);
-        return CheckSelection.Apply(checks, include, exclude);
+        var result = await EvaluateAsync(name => CheckSelection.Selects(name, include, exclude), TrialScope.All, cancellationToken);
+        return CheckSelection.Apply(result.Facts, result.Checks, include, exclude);
     }
 
     /// <summary>
@@ -112,23 +112,21 @@ internal sealed partial class ClusterConnection
     /// Runs the checks. The requests that only unselected checks need are skipped, so the caller must ignore the results of those checks.
     /// If a check fails while a planned failover is changing the cluster, all checks are repeated after that failover.
     /// </summary>
-    private async Task<IReadOnlyList<PreflightCheck>> EvaluateAsync(
-        Func<string, bool> isSelected, TrialScope scope, CancellationToken cancellationToken, Action<ClusterView>? observed = null)
+    private async Task<Evaluation> EvaluateAsync(Func<string, bool> isSelected, TrialScope scope, CancellationToken cancellationToken)
     {
         // This read starts before the checks, so that it shows the state at their beginning. Its result is null without etcd.
         var readingFailover = FailoverSight.ReadAsync(_store, _file, cancellationToken);
-        var checks = await EvaluateOnceAsync(isSelected, scope, observed, cancellationToken);
+        var result = await EvaluateOnceAsync(isSelected, scope, cancellationToken);
         var before = await readingFailover;
-        if (before is not null && !IsSound(checks) && await before.OutlastFailoverAsync(_store, _file, _time, cancellationToken))
+        if (before is not null && !IsSound(result.Checks) && await before.OutlastFailoverAsync(_store, _file, _time, cancellationToken))
         {
-            return await EvaluateOnceAsync(isSelected, scope, observed, cancellationToken);
+            return await EvaluateOnceAsync(isSelected, scope, cancellationToken);
         }
 
-        return checks;
+        return result;
     }
 
-    private async Task<IReadOnlyList<PreflightCheck>> EvaluateOnceAsync(
-        Func<string, bool> isSelected, TrialScope scope, Action<ClusterView>? observed, CancellationToken cancellationToken)
+    private async Task<Evaluation> EvaluateOnceAsync(Func<string, bool> isSelected, TrialScope scope, CancellationToken cancellationToken)
     {
         var snapshot = await _snapshots.FromLeaderAsync(cancellationToken);
 
@@ -147,7 +145,6 @@ internal sealed partial class ClusterConnection
         var certificates = diagnostics.CheckCertificatesAsync(viewing, cancellationToken);
         await Task.WhenAll(viewing, consensus, election, clocks, settings, certificates);
         var view = await viewing;
-        observed?.Invoke(view);
         if (view.Nodes.Any(node => node.Serving is not null && node.ServingFaults != (node.Report?.ServingFaults ?? 0)))
         {
             // A node's vote includes its number of serving faults. The trials of this observation have found another number than
@@ -167,7 +164,7 @@ internal sealed partial class ClusterConnection
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
         var (servers, unread) = await settings;
         var hosts = PoolerAccess.Hosts(snapshot.Config, view.Poolers.Select(p => p.Pooler), servers.Values.SelectMany(s => s.Access ?? []));
-        var checks = Checkup.Run(new CheckupFacts
+        var facts = new CheckupFacts
         {
             Config = snapshot.Config,
             OpenFiles = SecretFile.FindOpen(_file),
@@ -183,12 +180,14 @@ internal sealed partial class ClusterConnection
             Settings = servers,
             SettingsErrors = unread,
             Addresses = await HostAddresses.FindAsync(hosts, snapshot.Config.Postgres.ConnectTimeout, _time, cancellationToken),
-        });
-        return RootCauses.Arrange(
+        };
+        var checks = RootCauses.Arrange(
         [
-            .. checks, .. await waits, .. roles is null ? [] : await roles, .. await logins, .. (await features).SelectMany(found => found),
-            .. await defects, .. await certificates, .. clients is null ? [] : await clients,
+            .. Checkup.Run(facts), .. await waits, .. roles is null ? [] : await roles, .. await logins,
+            .. (await features).SelectMany(found => found), .. await defects, .. await certificates,
+            .. clients is null ? [] : await clients,
         ]);
+        return new(facts, checks);
     }
 
     /// <summary>
@@ -319,4 +318,6 @@ internal sealed partial class ClusterConnection
 
         return (read, errors);
     }
+
+    private sealed record Evaluation(CheckupFacts Facts, IReadOnlyList<PreflightCheck> Checks);
 }

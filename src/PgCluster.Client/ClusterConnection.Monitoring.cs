@@ -13,9 +13,8 @@ internal sealed partial class ClusterConnection
 
         // Some checks open a trial session in each database. Every agent runs the checks regularly, so TrialScope.Unproven limits that to
         // the databases that have not passed a trial yet. The agents repeat the other trials in the background.
-        PoolerInfo[] poolers = [];
-        var checks = await cluster.EvaluateAsync(
-            _ => true, TrialScope.Unproven, cancellationToken, view => poolers = [.. view.Poolers.Select(one => one.Pooler)]);
+        var (facts, checks) = await cluster.EvaluateAsync(_ => true, TrialScope.Unproven, cancellationToken);
+        PoolerInfo[] poolers = [.. facts.View.Poolers.Select(one => one.Pooler)];
         return (checks, await cluster._store.GetHealthAsync(cancellationToken), poolers);
     }
 }

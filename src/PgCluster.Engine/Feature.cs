@@ -12,8 +12,8 @@ internal abstract class Feature
     /// <summary>The checks that a failed check explains; see <see cref="RootCauses"/>.</summary>
     public virtual IEnumerable<(string Name, string[] Consequences)> Causes => [];
 
-    /// <summary>The names of its checks that are absent unless they find a problem.</summary>
-    public virtual IEnumerable<string> ChecksOfProblems => [];
+    /// <summary>Its checks that apply to this cluster, but are absent unless they find a problem.</summary>
+    public virtual IEnumerable<QuietCheck> FindQuietChecks(CheckupFacts facts) => [];
 
     public virtual IDataReplacement? FindReplacement(ClusterState state) => null;
 

@@ -12,6 +12,9 @@ internal interface IClusterManager
     /// <summary>The command that shows why no node is promoted.</summary>
     string PromotionDiagnosis { get; }
 
+    /// <summary>Those of the checks of <see cref="Check"/> that are absent unless they find a problem.</summary>
+    IEnumerable<QuietCheck> QuietChecks => [];
+
     bool Has(ManagerCapability capability) => Kind.Has(capability);
 
     /// <summary>Observes every configured node. An unreachable node is reported as a state, not thrown.</summary>

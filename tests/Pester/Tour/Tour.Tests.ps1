@@ -62,6 +62,21 @@ Describe 'A tour of one cluster' -Tag Cluster {
         Invoke-Client 'SELECT pg_is_in_recovery()' (Get-PgConnectionString -User app) | Should -Be f
     }
 
+    It 'passes every check that is selected by name, except those of unused features' {
+        $page = Join-Path $PSScriptRoot '../../../docs/reference/checks.md'
+        $documented = (Select-String '^\| `(\w+)` \|.*\| health check' $page).Matches | ForEach-Object { $_.Groups[1].Value }
+        $unused = -split '
+            AccessBypass ClusterSettings ApplicationCertificate Cascade DelayedStandby ExternalSlots VirtualAddress
+            NodeSite Site SiteQuorum SiteSuccessor
+            AgentStartsAtBoot HostLoss NoSecondStarter PoolerDefects ServiceLetsGo StoreRoles
+            PatroniAnswers PatroniTls SqlAccess
+            Fencing MemberOnline NoFailures NoLockFile NoMoveLeft NotInMaintenance NotInStandby OtherMoveLeft PacemakerAgrees
+            PacemakerAnswers PacemakerQuorum StopsWithoutQuorum'
+        $checks = Test-PgCluster -Check $documented -Detailed
+        ($checks | Where-Object Status -EQ Failed).Name | Sort-Object | Should -Be ($unused | Sort-Object)
+        Test-PgCluster -Check StatusListener, DamagedPages, BackupNode | Should -BeTrue
+    }
+
     It 'judges the health by quorum, and routes a read to a standby that has the commit' {
         (Get-PgQuorum).HasQuorum | Should -BeTrue
         (Get-PgNodeHealth).Consensus | Should -Be Healthy, Healthy, Healthy
@@ -306,9 +321,11 @@ Describe 'A tour of one cluster' -Tag Cluster {
         }
         Invoke-Client 'SELECT current_database(), count(*) FROM orders' | Should -Be 'app_new|101'
         $env:PGDATABASE = $null
-        $default = (Invoke-PgQuery 'SELECT current_database() AS name').name
+        $default = (Invoke-PgQuery 'SELECT current_database() AS name' -WarningVariable warnings).name
         $env:PGDATABASE = 'app'
-        $default | Should -Be app_new
+        $default, "$warnings" | Should -Be app_new, ''
+        $null = Get-PgClusterNode | Invoke-PgQuery 'SELECT 1' -WarningVariable warnings
+        $warnings -match 'has replaced the database app ' | Should -HaveCount 1
         $null = Get-PgConnectionString -Direct -WarningVariable warnings 3>$null
         "$warnings" | Should -Match 'has replaced the database app '
         $null = Get-PgConnectionString -Direct -Database app_new -WarningVariable warnings 3>$null

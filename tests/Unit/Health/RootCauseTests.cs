@@ -21,12 +21,36 @@ public sealed class RootCauseTests
     [InlineData("Clock+", "Backup*", "", false)]
     [InlineData("Clock+", "NodeInService", "", true)]
     [InlineData("StoreQuorum", "NodeInService", "", false)]
-    public void A_selection_passes_only_if_its_checks_were_evaluated(string checks, string include, string exclude, bool passes) =>
-        Assert.Equal(passes, Checkup.IsSound(CheckSelection.Apply(Parse(checks), include is "" ? [] : [include], [exclude])));
+    [InlineData("Clock+", "FullPageWrites", "", true)]
+    [InlineData("ServerSettings?", "FullPageWrites", "", false)]
+    [InlineData("PoolerSettings?", "PoolerActive", "", false)]
+    [InlineData("Clock+", "BackupWal", "", false)]
+    [InlineData("Clock+", "NoLockFile", "", false)]
+    public void A_selection_passes_only_if_its_checks_were_evaluated(string checks, string include, string exclude, bool passes)
+    {
+        var selected = CheckSelection.Apply(CheckupTests.Sound, Parse(checks), include is "" ? [] : [include], [exclude]);
+
+        Assert.Equal(passes, Checkup.IsSound(selected));
+    }
+
+    [Theory]
+    [InlineData("NameResolution")]
+    [InlineData("StatusListener")]
+    [InlineData("PurgeKeepsData")]
+    [InlineData("DamagedPages")]
+    public void A_selected_check_fails_for_a_node_that_has_not_reported_its_facts(string name)
+    {
+        var view = CheckupTests.Sound.View;
+        var silent = view.Nodes[1] with { Inspection = null, Serving = null };
+
+        var check = Assert.Single(CheckSelection.Apply(CheckupTests.Sound with { View = view with { Nodes = [silent] } }, [], [name], []));
+
+        Assert.Equal((CheckStatus.Failed, silent.Name), (check.Status, check.Node));
+    }
 
     [Fact]
     public void Excluding_every_check_is_an_error() =>
-        Assert.Throws<PgClusterException>(() => CheckSelection.Apply(Parse("Clock"), [], ["*"]));
+        Assert.Throws<PgClusterException>(() => CheckSelection.Apply(CheckupTests.Sound, Parse("Clock"), [], ["*"]));
 
     private static PreflightCheck[] Parse(string text) =>
     [

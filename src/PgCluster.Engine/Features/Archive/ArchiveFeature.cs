@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Features.Archive;
 /// <summary>Keeps the WAL archive complete across failovers.</summary>
 internal sealed class ArchiveFeature : Feature
 {
-    public override IEnumerable<string> ChecksOfProblems => ["ArchiveGap"];
+    public override IEnumerable<QuietCheck> FindQuietChecks(CheckupFacts facts) => QuietCheck.Named("ArchiveGap");
 
     public override NodeDuty CreateDuty(DutyParts parts) => new Duty(() => new(parts.Node, parts.Etcd, parts.Local));
 

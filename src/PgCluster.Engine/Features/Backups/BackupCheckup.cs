@@ -49,6 +49,27 @@ internal static class BackupCheckup
         }
     }
 
+    public static IEnumerable<QuietCheck> FindQuietChecks(ClusterView view)
+    {
+        yield return new("SideServer");
+        var repositories = view.Nodes.Select(node => node.Backup).Where(backup => backup is not null).ToList();
+        if (repositories.Count > 0)
+        {
+            yield return new("BackupNode") { DependsOn = "BackupRepository" };
+        }
+
+        var takesBackups = repositories.Count > 0 && repositories.TrueForAll(backup => backup!.IsReadOnly != true);
+        if (takesBackups)
+        {
+            yield return new("BackupWal") { DependsOn = "BackupRepository" };
+        }
+
+        if (takesBackups || view.Primary?.Postgres?.Archive is not null)
+        {
+            yield return new(Configured);
+        }
+    }
+
     /// <summary>Warns that no backups are configured, unless that is probably intended.</summary>
     private static IReadOnlyList<PreflightCheck> OfClusterWithoutBackups(ClusterView view)
     {

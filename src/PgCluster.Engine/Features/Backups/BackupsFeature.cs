@@ -15,7 +15,7 @@ internal sealed class BackupsFeature : Feature
         ("Archiver", ["BackupWal"]),
     ];
 
-    public override IEnumerable<string> ChecksOfProblems => ["SideServer"];
+    public override IEnumerable<QuietCheck> FindQuietChecks(CheckupFacts facts) => BackupCheckup.FindQuietChecks(facts.View);
 
     /// <summary>The last restore; null when there was none, or the cluster has taken another system identifier since.</summary>
     public override IDataReplacement? FindReplacement(ClusterState state) =>

@@ -8,7 +8,8 @@ internal sealed class MajorUpgradeFeature : Feature
 {
     public override IEnumerable<string> Keys => [StoreKeys.Upgrade];
 
-    public override IEnumerable<string> ChecksOfProblems => ["UpgradeCompleted", "UpgradeStatistics"];
+    public override IEnumerable<QuietCheck> FindQuietChecks(CheckupFacts facts) =>
+        QuietCheck.Named("UpgradeCompleted", "UpgradeStatistics");
 
     /// <summary>The last major upgrade; null when there was none, or the cluster has taken another system identifier since.</summary>
     public override IDataReplacement? FindReplacement(ClusterState state) =>

@@ -11,13 +11,20 @@ internal static class AccessBypassCheckup
 {
     public const string Name = "AccessBypass";
 
+    private static readonly PreflightCheck Passed = new(Name, CheckStatus.Passed, "the rules for poolers hide no managed rule");
+
     public static async Task<IReadOnlyList<PreflightCheck>> RunAsync(
         ClusterScope cluster, ClusterView view, CancellationToken cancellationToken)
     {
         string[] nodes = [.. view.Nodes.Where(node => node is { AcceptsConnections: true, Settings: not null }).Select(node => node.Name)];
-        if (nodes.Length == 0 || !view.Store.HasQuorum || !await MayBeAffectedAsync(cluster, cancellationToken))
+        if (nodes.Length == 0 || !view.Store.HasQuorum)
         {
             return [];
+        }
+
+        if (await JudgeStoredRulesAsync(cluster, cancellationToken) is { } decided)
+        {
+            return decided;
         }
 
         var (servers, unread) = await SettingsSurvey.AskAsync(
@@ -31,30 +38,30 @@ internal static class AccessBypassCheckup
             .. unread.Select(node => new PreflightCheck(
                 Name, CheckStatus.Warning, $"could not read pg_hba.conf of {node.Key}: {node.Value.Message}", "check the agent log")),
         ];
-        return problems.Length > 0 ? problems : [new(Name, CheckStatus.Passed, "the rules for poolers hide no managed rule")];
+        return problems.Length > 0 ? problems : [Passed];
     }
 
     /// <summary>
-    /// False if no managed rule can be hidden, so that the agents need not be asked. That is so unless another kind of rule follows a
-    /// catch-all, which is a rejection of all roles on all databases.
+    /// The result, or null if the agents must be asked. No managed rule can be hidden unless another kind of rule follows a catch-all,
+    /// which is a rejection of all roles on all databases.
     /// </summary>
-    private static async Task<bool> MayBeAffectedAsync(ClusterScope cluster, CancellationToken cancellationToken)
+    private static async Task<PreflightCheck[]?> JudgeStoredRulesAsync(ClusterScope cluster, CancellationToken cancellationToken)
     {
         try
         {
             if (SettingsRecord.Read(await cluster.Store.GetAsync(StoreKeys.Settings, cancellationToken))?.Current.Access is not { } access)
             {
-                return false;
+                return [];
             }
 
             var rules = access.Rules.Select(HbaRule.Parse).ToArray();
-            return !rules.Skip(PoolerRulePosition.FirstCatchAll(rules)).All(PoolerRulePosition.IsFinal);
+            return rules.Skip(PoolerRulePosition.FirstCatchAll(rules)).All(PoolerRulePosition.IsFinal) ? [Passed] : null;
         }
         catch (Exception e) when (e is PgClusterException or FormatException)
         {
             // A caller with read-only access may see neither the stored rules nor the files, so the check is skipped. After any other
             // error, the agents are asked.
-            return e is not PgClusterException { Reason: Reason.AccessDenied };
+            return e is PgClusterException { Reason: Reason.AccessDenied } ? [] : null;
         }
     }
 }

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Features.Sites;
 /// <summary>The place of etcd in a cluster with two sites, and its replacement if there is no witness.</summary>
 internal sealed class SiteStoreFeature : Feature
 {
-    public override IEnumerable<string> ChecksOfProblems => [StoreChecks.Epoch];
+    public override IEnumerable<QuietCheck> FindQuietChecks(CheckupFacts facts) => QuietCheck.Named(StoreChecks.Epoch);
 
     /// <summary>Gives an agent its port. Call it before the agent runs.</summary>
     public static void Attach(AgentLoop agent, ISiteHost host) => agent.Duties.OfType<StoreDuty>().SingleOrDefault()?.Attach(host);

@@ -8,6 +8,13 @@ internal static class PacemakerCheckup
 {
     internal const string EndMaintenance = "run Resume-PgCluster, or clear maintenance-mode with crm_attribute if PgCluster did not set it";
 
+    public static IEnumerable<QuietCheck> QuietChecks =>
+    [
+        new("PacemakerAnswers"),
+        .. QuietCheck.Named("StopsWithoutQuorum", "OtherMoveLeft", "MemberOnline", "NotInStandby", "NoFailures", "NoLockFile")
+            .Select(check => check with { DependsOn = "PacemakerQuorum" }),
+    ];
+
     public static IEnumerable<PreflightCheck> Run(ClusterView view)
     {
         foreach (var node in view.Nodes.Where(n => n.Pacemaker is { Error: not null }))

@@ -24,6 +24,8 @@ internal sealed class PacemakerManager(Func<string, IPacemakerAgent> agentOf) : 
     public FailoverOperation CreateFailover(ClusterScope cluster, FailoverRequest request) =>
         new PacemakerFailover(cluster, request, new PacemakerAgents(agentOf, cluster.Config));
 
+    public IEnumerable<QuietCheck> QuietChecks => PacemakerCheckup.QuietChecks;
+
     public IEnumerable<PreflightCheck> Check(CheckupFacts facts) => PacemakerCheckup.Run(facts.View);
 
     public IEnumerable<PreflightCheck> CheckRepair(ClusterView view, string node) => PacemakerCheckup.BeforeRepair(view, node);

@@ -100,6 +100,8 @@ internal sealed class PatroniManager(
 
     public FailoverOperation CreateFailover(ClusterScope cluster, FailoverRequest request) => new PatroniFailover(cluster, request, this);
 
+    public IEnumerable<QuietCheck> QuietChecks => [new("PatroniTls"), new("SqlAccess") { DependsOn = "PatroniAnswers" }];
+
     public IEnumerable<PreflightCheck> Check(CheckupFacts facts) => PatroniCheckup.Run(facts);
 
     public IEnumerable<PreflightCheck> CheckRepair(ClusterView view, string node) => [];

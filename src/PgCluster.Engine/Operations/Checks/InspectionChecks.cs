@@ -17,7 +17,7 @@ internal static class InspectionChecks
     public static IReadOnlyList<string> Names { get; } =
     [
         Files, Connection, Space, "AgentConfiguration", "AgentStartsAtBoot", "CanBeCopied", "CanBeRewound", "NameResolution",
-        "NoSecondStarter", "PurgeKeepsData", "ServerCanStart", "ServiceLetsGo",
+        "NoSecondStarter", "PurgeKeepsData", "ServerCanStart", "ServiceLetsGo", "StatusListener",
     ];
 
     /// <summary>The checks of Test-PgCluster.</summary>
