@@ -48,8 +48,7 @@ internal sealed partial class ClusterConnection
         };
         var advice = DirectAdvice.For(driver, config, login, site is null ? null : config.SiteNamed(site));
         List<string> warnings = [.. advice.Warnings];
-        var redirect = await _snapshots.FindRedirectAsync(cancellationToken);
-        if (WarnOfMove(login.Database, redirect, config) is { } outdated)
+        if (WarnOfMove(login.Database, config) is { } outdated)
         {
             warnings.Add(outdated);
         }
@@ -73,10 +72,10 @@ internal sealed partial class ClusterConnection
     public async Task<(string Database, string? Warning)> ChooseDatabaseAsync(string? named, CancellationToken cancellationToken)
     {
         var config = (await _snapshots.NowAsync(cancellationToken)).Config;
-        var redirect = await _snapshots.FindRedirectAsync(cancellationToken);
+        var redirect = _snapshots.LastState?.Redirect;
         var ofApplications = redirect?.InForce is { InCluster: true } move ? move.Database : config.Postgres.Database;
         var database = named ?? UserQuery.FindDefaultDatabase(config.Nodes[0]) ?? ofApplications;
-        return (database, WarnOfMove(database, redirect, config));
+        return (database, WarnOfMove(database, config));
     }
 
     /// <inheritdoc cref="UserQuery"/>
@@ -87,15 +86,16 @@ internal sealed partial class ClusterConnection
     }
 
     /// <summary>The warning for a connection that bypasses the poolers; null if no database move can have replaced that database.</summary>
-    private string? WarnOfMove(string database, Redirect? redirect, ClusterConfig config)
+    private string? WarnOfMove(string database, ClusterConfig config)
     {
-        if (redirect?.InForce is { } move && move.IsFrom(database, config))
+        var state = _snapshots.LastState;
+        if (state?.Redirect?.InForce is { } move && move.IsFrom(database, config))
         {
             return $"a database move has replaced the database {database} with {move}, so its rows may be outdated";
         }
 
         var couldBeMoved = config.Poolers.Count > 0 && database == config.Postgres.Database;
-        if (couldBeMoved && !_snapshots.KnowsRedirect)
+        if (couldBeMoved && state is null)
         {
             return $"etcd does not respond, so it is unknown whether a database move has replaced the database {database}";
         }

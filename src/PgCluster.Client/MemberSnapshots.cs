@@ -19,8 +19,6 @@ internal sealed class MemberSnapshots : IAsyncDisposable
 
     // Old snapshots stay open for the calls that still use them.
     private readonly List<MemberSnapshot> _all = [];
-    private IReadOnlyDictionary<string, string>? _policy;
-    private Redirect? _redirect;
 
     // The timestamp of the last read of etcd if it failed; null if it succeeded.
     private long? _silentSince;
@@ -40,8 +38,8 @@ internal sealed class MemberSnapshots : IAsyncDisposable
     /// <summary>The last known members.</summary>
     public MemberSnapshot Last { get; private set; }
 
-    /// <summary>False until <see cref="FindRedirectAsync"/> has had a response from etcd. Its null then means unknown.</summary>
-    public bool KnowsRedirect { get; private set; }
+    /// <summary>The state that <see cref="NowAsync"/> has last read from etcd; null until etcd has responded.</summary>
+    public ClusterState? LastState { get; private set; }
 
     /// <summary>Reads the current members.</summary>
     public async Task<MemberSnapshot> NowAsync(CancellationToken cancellationToken)
@@ -62,7 +60,7 @@ internal sealed class MemberSnapshots : IAsyncDisposable
                 return Last;
             }
 
-            var config = ClusterPolicy.Apply(_policy, MemberOverlay.Apply(_file, members));
+            var config = ClusterPolicy.Apply(LastState?.Policy, MemberOverlay.Apply(_file, members));
             if (!config.Equals(Last.Config))
             {
                 Last = new MemberSnapshot(config, _store, _time);
@@ -74,27 +72,6 @@ internal sealed class MemberSnapshots : IAsyncDisposable
         finally
         {
             _gate.Release();
-        }
-    }
-
-    /// <summary>Reads the redirect of a database move. If etcd does not respond, the last known one applies.</summary>
-    public async Task<Redirect?> FindRedirectAsync(CancellationToken cancellationToken)
-    {
-        if (_silentSince is not null)
-        {
-            return _redirect;
-        }
-
-        using var limit = new TimeLimit(_file.Failover.HealthCheckTimeout, _time, cancellationToken);
-        try
-        {
-            _redirect = await _store.GetRedirectAsync(limit.Token);
-            KnowsRedirect = true;
-            return _redirect;
-        }
-        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
-        {
-            return _redirect;
         }
     }
 
@@ -219,11 +196,11 @@ internal sealed class MemberSnapshots : IAsyncDisposable
         }
     }
 
-    private async Task ReadPolicyAsync(CancellationToken cancellationToken) =>
-        _policy = (await ClusterState.ReadAsync(_store, _file, cancellationToken)).Policy;
+    private async Task ReadStateAsync(CancellationToken cancellationToken) =>
+        LastState = await ClusterState.ReadAsync(_store, _file, cancellationToken);
 
     /// <summary>
-    /// Reads the members, and updates the policy. Null if etcd fails or times out. If only the policy fails, the last one stays.
+    /// Reads the members, and updates the state. Null if etcd fails or times out. If only the state fails, the last one stays.
     /// </summary>
     private async Task<Members?> ReadAsync(CancellationToken cancellationToken)
     {
@@ -231,7 +208,7 @@ internal sealed class MemberSnapshots : IAsyncDisposable
         try
         {
             var members = Members.ReadAsync(_store, limit.Token);
-            await ReadPolicyAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ReadStateAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return await members;
         }
         catch (PgClusterException)

@@ -8,8 +8,8 @@ internal abstract class HostOperation : Operation
 {
     protected static readonly TimeSpan StepTimeout = TimeSpan.FromMinutes(30);
 
-    // The redirect of a database move; null if there is none, or etcd was not read.
-    private Redirect? _redirect;
+    // Null until ObserveAsync has read etcd.
+    private ClusterState? _state;
 
     protected HostOperation(HostRequest request, TimeProvider time)
         : base(time, TimeSpan.Zero, request.Why, request.Actor)
@@ -100,9 +100,8 @@ internal abstract class HostOperation : Operation
             .Union((await Store.ListAsync(StoreKeys.Nodes, cancellationToken)).Where(name => Fleet.RolesOf(name).Node is null));
         var isInMaintenance = await Store.HasKeyAsync(StoreKeys.Suspended, cancellationToken);
         Fleet.Suspended = isInMaintenance ? Fleet.Names : await Store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken);
-        var state = await Store.ReadStateAsync(cancellationToken);
-        Fleet.PostgresVersion = state.Cluster?.MajorVersion;
-        _redirect = state.Redirect;
+        _state = await Store.ReadStateAsync(cancellationToken);
+        Fleet.PostgresVersion = _state.Cluster?.MajorVersion;
         Pass(Folder.Revisions.Check("etcd", await Store.ReadRevisionAsync(cancellationToken)));
         Verification.Before = await ClusterConnection.OrNullAsync(Tasks.UseAsync(cluster => cluster.CheckAsync(cancellationToken)));
         Fleet.Needs = await ClusterConnection.OrNullAsync(Tasks.ReadNeedsAsync(cancellationToken));
@@ -139,14 +138,17 @@ internal abstract class HostOperation : Operation
         return Pass();
     }
 
-    /// <summary>Checks the directory's postgres.database against the poolers' hosts. Call it after <see cref="ObserveAsync"/>.</summary>
+    /// <summary>Checks the directory's postgres.database against that of the poolers' hosts.</summary>
     protected bool CheckMovedDatabase()
     {
         var present = Fleet.Hosts
             .Select(host => HostRoles.Parse(host.Survey.ConfigText, host.Name))
             .Where(roles => roles?.Pooler is not null)
             .Select(roles => roles!.Config.Postgres.Database);
-        return Pass(MovedDatabaseCheck.Judge(_redirect, Folder.Config.Postgres.Database, present));
+        var wanted = Folder.Config.Postgres.Database;
+        return Pass(_state is null
+            ? MovedDatabaseCheck.JudgeWithoutStore(wanted, present)
+            : MovedDatabaseCheck.Judge(_state.Redirect, wanted, present));
     }
 
     /// <summary>Checks an external certificate that the directory has, because every operation copies it to the hosts.</summary>

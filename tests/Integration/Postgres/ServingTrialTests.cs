@@ -174,7 +174,8 @@ public sealed class ServingTrialTests
         var hasChecksums = await PostgresLab.QueryAsync(options, "SHOW data_checksums") == "on";
         await PostgresLab.QueryAsync(options, "CREATE TABLE t AS SELECT generate_series(1, 1000)");
         var table = await PostgresLab.QueryAsync(options, "SELECT pg_relation_filepath('t')");
-        Assert.Empty(await ChecksAsync());
+        var survey = await server.Inspection.TryServingAsync(TrialScope.None, [], Token);
+        Assert.Equal(hasChecksums ? 0 : null, survey.ChecksumFailures?.Count);
         await server.Process.StopAsync(ShutdownMode.Fast, Token);
         if (!hasChecksums)
         {

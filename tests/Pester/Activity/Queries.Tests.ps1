@@ -266,7 +266,7 @@ Describe 'A credential of another CA' -Tag Cluster {
 
 Describe 'Invoke-PgQuery without etcd' -Tag Cluster {
     It 'warns that a database move is unknown, unless the session has learned that there is none' {
-        $null = Invoke-PgQuery 'SELECT 1' -Node pg02
+        $null = Get-PgClusterNode
         Stop-Process -Id ($playground.Processes | Where-Object Name -Like 'etcd*').Pid
         $null = Invoke-PgQuery 'SELECT 1' -Node pg02 -ConfigFile $playground.ConfigFile -WarningVariable inNewSession
         $null = Invoke-PgQuery 'SELECT 1' -Node pg02 -WarningVariable inOldSession

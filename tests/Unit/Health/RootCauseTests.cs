@@ -38,10 +38,13 @@ public sealed class RootCauseTests
     [InlineData("StatusListener")]
     [InlineData("PurgeKeepsData")]
     [InlineData("DamagedPages")]
+    [InlineData("Collations")]
+    [InlineData("FullPageWrites")]
+    [InlineData("SlotHorizon")]
     public void A_selected_check_fails_for_a_node_that_has_not_reported_its_facts(string name)
     {
         var view = CheckupTests.Sound.View;
-        var silent = view.Nodes[1] with { Inspection = null, Serving = null };
+        var silent = view.Nodes[1] with { Postgres = null, Inspection = null, Serving = null };
 
         var check = Assert.Single(CheckSelection.Apply(CheckupTests.Sound with { View = view with { Nodes = [silent] } }, [], [name], []));
 

@@ -22,6 +22,12 @@ public sealed class MovedDatabaseCheckTests
         Assert.Equal(isRefused ? CheckStatus.Failed : null, check?.Status);
     }
 
+    [Theory]
+    [InlineData("shop", false)]
+    [InlineData("shop2", true)]
+    public void Without_etcd_the_name_cannot_change(string wanted, bool isRefused) =>
+        Assert.Equal(isRefused ? CheckStatus.Failed : null, MovedDatabaseCheck.JudgeWithoutStore(wanted, ["shop"])?.Status);
+
     [Fact]
     public void The_source_of_a_second_move_is_refused()
     {

@@ -72,7 +72,8 @@ internal sealed class ServingTrial(ServerInstance server, PostgresConnection con
         """;
 
     private const string ChecksumFailuresSql = """
-        SELECT coalesce(json_object_agg(coalesce(datname, 'the shared catalogs'), checksum_failures), '{}')
+        SELECT CASE current_setting('data_checksums') WHEN 'off' THEN 'null'
+          ELSE coalesce(json_object_agg(coalesce(datname, 'the shared catalogs'), checksum_failures), '{}') END
         FROM pg_stat_database WHERE checksum_failures > 0
         """;
 
@@ -135,8 +136,7 @@ internal sealed class ServingTrial(ServerInstance server, PostgresConnection con
         return new(faults, uses.Contains(DatabaseTrial.ReadOnly), access, logins, NeedsOf(uses, facts))
         {
             Ages = (await _access.QueryAsync(AgesSql, cancellationToken)).Deserialize(EngineJson.Default.IdAges),
-            ChecksumFailures = (await _access.QueryAsync(ChecksumFailuresSql, cancellationToken)).EnumerateObject()
-                .ToDictionary(database => database.Name, database => database.Value.GetInt64()),
+            ChecksumFailures = await ReadChecksumFailuresAsync(cancellationToken),
             Objects = scope == TrialScope.Changed ? [.. _outcomes.Values.SelectMany(outcome => outcome.Result.Objects).Distinct()] : null,
         };
 
@@ -152,6 +152,17 @@ internal sealed class ServingTrial(ServerInstance server, PostgresConnection con
 
             return latest?.Result.Faults ?? [];
         }
+    }
+
+    private async Task<Dictionary<string, long>?> ReadChecksumFailuresAsync(CancellationToken cancellationToken)
+    {
+        var failures = await _access.QueryAsync(ChecksumFailuresSql, cancellationToken);
+        if (failures.ValueKind == JsonValueKind.Null)
+        {
+            return null;
+        }
+
+        return failures.EnumerateObject().ToDictionary(database => database.Name, database => database.Value.GetInt64());
     }
 
     /// <summary>

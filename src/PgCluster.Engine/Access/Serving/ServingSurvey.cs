@@ -38,7 +38,7 @@ internal sealed record ServingSurvey(
     /// <summary>Null for an agent of version 0.4.0.</summary>
     public IdAges? Ages { get; init; }
 
-    /// <summary>The checksum_failures of each database that has any. Null for an agent of version 0.4.0.</summary>
+    /// <summary>The checksum_failures of each database that has any. Null without checksums, and for an agent of 0.4.0.</summary>
     public IReadOnlyDictionary<string, long>? ChecksumFailures { get; init; }
 
     /// <summary>

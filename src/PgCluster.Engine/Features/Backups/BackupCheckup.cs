@@ -55,13 +55,13 @@ internal static class BackupCheckup
         var repositories = view.Nodes.Select(node => node.Backup).Where(backup => backup is not null).ToList();
         if (repositories.Count > 0)
         {
-            yield return new("BackupNode") { DependsOn = "BackupRepository" };
+            yield return new("BackupNode") { DependsOn = "BackupRepository", MissingFrom = CheckStatus.Failed };
         }
 
         var takesBackups = repositories.Count > 0 && repositories.TrueForAll(backup => backup!.IsReadOnly != true);
         if (takesBackups)
         {
-            yield return new("BackupWal") { DependsOn = "BackupRepository" };
+            yield return new("BackupWal") { DependsOn = "BackupRepository", MissingFrom = CheckStatus.Failed };
         }
 
         if (takesBackups || view.Primary?.Postgres?.Archive is not null)

@@ -10,8 +10,9 @@ internal static class PacemakerCheckup
 
     public static IEnumerable<QuietCheck> QuietChecks =>
     [
-        new("PacemakerAnswers"),
-        .. QuietCheck.Named("StopsWithoutQuorum", "OtherMoveLeft", "MemberOnline", "NotInStandby", "NoFailures", "NoLockFile")
+        .. QuietCheck.Named("PacemakerAnswers", "NoLockFile")
+            .Select(check => check with { HasFacts = node => node.Pacemaker is { Error: null } }),
+        .. QuietCheck.Named("StopsWithoutQuorum", "OtherMoveLeft", "MemberOnline", "NotInStandby", "NoFailures")
             .Select(check => check with { DependsOn = "PacemakerQuorum" }),
     ];
 

@@ -2,7 +2,7 @@ using static System.FormattableString;
 
 namespace PgCluster.Engine.Operations;
 
-/// <summary>Warns of servers that have read a page with a wrong checksum. It never passes, because unread pages are unknown.</summary>
+/// <summary>Warns of servers that have read a page with a wrong checksum. It knows nothing of unread pages.</summary>
 internal static class DamagedPagesCheck
 {
     public const string Name = "DamagedPages";

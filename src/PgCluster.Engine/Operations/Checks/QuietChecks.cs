@@ -31,26 +31,31 @@ internal static class QuietChecks
 
     private static IEnumerable<QuietCheck> OfEveryManager() =>
     [
-        .. QuietCheck.Named(ServerSettings, PoolerSettings, "PoolerAnswers", "ServerVersion"),
-        new("FullPageWrites") { DependsOn = ServerSettings },
-        new("StandbyDelay") { DependsOn = ServerSettings },
+        .. QuietCheck.Named(PoolerSettings, "PoolerAnswers", "ProxyAlive"),
         new("PoolerActive") { DependsOn = PoolerSettings },
         new("PoolerPausable") { DependsOn = PoolerSettings },
+        QuietCheck.OfServers(ServerSettings),
+        QuietCheck.OfServers("ServerVersion"),
+        QuietCheck.OfServers("FullPageWrites") with { DependsOn = ServerSettings },
+        QuietCheck.OfServers("StandbyDelay") with { DependsOn = ServerSettings },
 
-        // Without agents, these facts are read over SQL from this machine.
-        new("Collations") { DependsOn = "SqlAccess" },
-        new("LogicalSlots") { DependsOn = "SqlAccess" },
-        new("SlotHorizon") { DependsOn = "SqlAccess" },
-        new(DamagedPagesCheck.Name) { HasFacts = node => node.Serving?.ChecksumFailures is not null },
+        // Without agents, the slots are read over SQL from this machine.
+        QuietCheck.OfServers("LogicalSlots") with { DependsOn = "SqlAccess" },
+        QuietCheck.OfServers("SlotHorizon") with { DependsOn = "SqlAccess" },
+        new(DamagedPagesCheck.Name) { HasFacts = node => node.Serving?.ChecksumFailures is not null, Requires = "data checksums" },
     ];
 
     private static IEnumerable<QuietCheck> OfAgents() =>
     [
-        .. QuietCheck.Named("StoreEndpoint", "StoreSpace", "ClientsElsewhere", "ProxyAlive"),
+        .. QuietCheck.Named("StoreEndpoint", "StoreSpace", "ClientsElsewhere"),
         .. QuietCheck.Named("AgentLoops", "AgentOfOurs", "NewSessions", "NodeAddress", "NodeInService", "PendingRestart"),
         .. QuietCheck.Named("PgcmClients", "PoolerLogin", "PrivateFiles", "ProxyPrivileges", "StoreLogin", "StoreTls"),
-        new("AgentRights") { DependsOn = ServerSettings },
+        QuietCheck.OfServers("AgentRights") with { DependsOn = ServerSettings },
+        new("Collations") { HasFacts = HasCollationVersions, Requires = "PostgreSQL 15 or later" },
         new("NameResolution") { HasFacts = node => node.Inspection?.Agent is not null },
         new("StatusListener") { HasFacts = node => node.Inspection?.Agent is not null },
     ];
+
+    private static bool HasCollationVersions(NodeObservation node) =>
+        node.AcceptsConnections && PostgresVersions.MajorOf(node.Postgres?.ServerVersion) >= 15;
 }

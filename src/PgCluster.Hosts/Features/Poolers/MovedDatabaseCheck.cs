@@ -26,4 +26,17 @@ internal static class MovedDatabaseCheck
             $"a database move has repointed the poolers' database {entry} to {move.Database}, and its clients would lose that route",
             $"set postgres.database back to {entry}", Reason.InvalidConfiguration);
     }
+
+    /// <summary>Without etcd, a move is unknown, so every change is refused.</summary>
+    public static PreflightCheck? JudgeWithoutStore(string wanted, IEnumerable<string> present)
+    {
+        if (present.FirstOrDefault(name => name != wanted) is not { } entry)
+        {
+            return null;
+        }
+
+        return new("MovedDatabase", CheckStatus.Failed,
+            $"the poolers serve the database {entry}, and etcd cannot tell whether a database move has repointed it",
+            $"set postgres.database back to {entry}, and change it when etcd works again", Reason.InvalidConfiguration);
+    }
 }

@@ -66,6 +66,7 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
                 "run Update-PgCluster again afterwards"));
         }
 
+        CheckMovedDatabase();
         DraftLimits(observers: []);
         Folder.DraftProbePassword();
         await DraftPassphraseAsync(cancellationToken);
@@ -291,7 +292,6 @@ internal class ClusterUpdate(HostRequest request, TimeProvider time) : HostOpera
 
         Pass(EtcdPlacement.After(Folder.Config, [], Fleet.Excluded).Keys.Except(Store.Members.Keys).Select(name => new PreflightCheck(
             EtcdService.MembersCheck, CheckStatus.Warning, $"etcd needs a member on {name}", "run Repair-PgCluster")));
-        CheckMovedDatabase();
         if (Store.ManagesUsers && await Store.AreRolesEnforcedAsync(cancellationToken))
         {
             _outdatedUsers = await Store.OutdatedUsersAsync(cancellationToken);

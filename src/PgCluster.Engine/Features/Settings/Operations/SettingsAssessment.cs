@@ -141,7 +141,6 @@ internal sealed class SettingsAssessment
         SettingChange Change(string removed, string added) => new(node, UserMapName, removed, added, SettingAction.Reload);
     }
 
-    /// <summary>The node as it will be after the reload, so that the restart rules see the new values.</summary>
     /// <summary>Removes the obstacles to a start that come from the old value of a setting. The trial has tested the new one.</summary>
     private static NodeObservation WithoutObstacles(NodeObservation node, IEnumerable<SettingChange> changes)
     {
@@ -154,6 +153,7 @@ internal sealed class SettingsAssessment
         return node with { Inspection = inspection with { NextStart = start.Without(changed.Select(change => change.Name)) } };
     }
 
+    /// <summary>The node as it will be after the reload, so that the restart rules see the new values.</summary>
     private static NodeObservation WithPending(NodeObservation node, IEnumerable<SettingChange> changes) => node.Postgres is not { } server
         ? node
         : node with
