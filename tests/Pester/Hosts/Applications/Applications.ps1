@@ -89,7 +89,7 @@ $seen.Rows = Invoke-AsPostgres 'SELECT count(*) FROM networks'
 $seen.AfterRestore = Get-Problem
 
 # After a database move, no command may give the poolers another postgres.database.
-Invoke-AsPostgres 'CREATE DATABASE moved OWNER app'
+Invoke-AsPostgres "ALTER TABLE networks ADD id serial PRIMARY KEY;`nCREATE DATABASE moved OWNER app"
 $options = "sslmode=verify-full&sslrootcert=$PWD/shop/tls/ca.pem&passfile=$PWD/shop/pgpass"
 $old, $new = 'shop', 'moved' | ForEach-Object { "postgresql://postgres@$(Get-Address (Get-PgCluster).Primary)/${_}?$options" }
 $null = New-PgSwitchover $old $new -CopySchema
