@@ -126,6 +126,22 @@ public sealed class CandidateRuleTests
     }
 
     [Theory]
+    [InlineData("a2", "a3 a2")]
+    [InlineData("a3", "a2 a3")]
+    public void A_planned_failover_avoids_a_standby_whose_external_slot_begins_too_late(string rewound, string ranking)
+    {
+        var view = Sound with { ExternalSlots = ["barman"] };
+        foreach (var node in view.Nodes)
+        {
+            var start = new Lsn(node.Name == rewound ? 0x5000000UL : 0x3000000UL);
+            var slot = new ReplicationSlot("barman", false, false, false) { RestartLsn = start };
+            view = view.Server(node.Name, server => server with { Slots = [slot] });
+        }
+
+        Assert.Equal(ranking, Ranking(view, forced: false));
+    }
+
+    [Theory]
     [InlineData("cannot lead")]
     [InlineData("is delayed")]
     [InlineData("is of another cluster")]
@@ -160,7 +176,7 @@ public sealed class CandidateRuleTests
         Assert.Equal("a3 a2", Ranking(Sound.With("a2", node => node with { SyncState = SyncState.None }), forced: true));
 
     private static IReadOnlyList<CandidateVerdict> Judge(ClusterView view, bool forced, string? site = null) =>
-        CandidateRule.Judge(view.Nodes, view.Nodes[0], forced, maxLagBytes: 100, site);
+        CandidateRule.Judge(view.Nodes, view.Nodes[0], forced, maxLagBytes: 100, site, view.ExternalSlots);
 
     private static CandidateVerdict VerdictOf(ClusterView view, string name, bool forced) =>
         Judge(view, forced).Single(verdict => verdict.Node == name);

@@ -9,9 +9,9 @@ public abstract class FailoverCmdlet : ClusterCmdlet
 {
     /// <summary>
     /// The node to promote. The default is the best candidate: one on which the databases and logins work, and that has the primary's
-    /// logical slots. Among those, synchronous standbys rank above potential ones, and those above asynchronous ones. Ties are decided by
-    /// the highest weight, then by a failure domain other than the old primary's, then by the least lag. A forced failover ignores the
-    /// slots, and prefers the most advanced WAL position to the synchronous state.
+    /// logical and external slots. Among those, synchronous standbys rank above potential ones, and those above asynchronous ones. Ties are
+    /// decided by the highest weight, then by a failure domain other than the old primary's, then by the least lag. A forced failover
+    /// ignores the slots, and prefers the most advanced WAL position to the synchronous state.
     /// </summary>
     [Parameter(Position = 0, ValueFromPipeline = true, ValueFromPipelineByPropertyName = true)]
     [Alias("Node", "To")]

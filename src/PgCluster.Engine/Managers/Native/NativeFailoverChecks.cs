@@ -16,7 +16,7 @@ internal static class NativeFailoverChecks
     {
         var forced = !view.RunningPrimaries.Any();
         var from = forced ? view.PublishedNode : view.Primary;
-        var candidates = CandidateRule.Judge(view.Nodes, from, forced, options.MaxLag, request.Site);
+        var candidates = CandidateRule.Judge(view.Nodes, from, forced, options.MaxLag, request.Site, view.ExternalSlots);
         var target = request.Target ?? candidates.FirstOrDefault(c => c.Eligible)?.Node;
 
         // A forced move to another site that has no eligible standby has its own explanation. Null in every other case.

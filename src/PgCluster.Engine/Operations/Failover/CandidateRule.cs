@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Operations;
 /// Every failover needs a running standby of this cluster that is in service, may be promoted, and replays WAL without a pause or a delay.
 /// For a planned failover, the standby must also stream directly from the primary, within failover.max_lag. For a forced failover it need
 /// not stream, but must be on the newest timeline. The eligible standbys are ranked by their serving faults (databases and logins that
-/// would fail there), in a planned failover then by the logical slots that they lack, and then by <see cref="NodePreference"/>. In a forced
+/// would fail there), in a planned failover then by the slots that they lack, and then by <see cref="NodePreference"/>. In a forced
 /// failover, the first criterion of that preference is the WAL position.
 /// </remarks>
 internal static class CandidateRule
@@ -22,8 +22,10 @@ internal static class CandidateRule
     /// <param name="forced">True to judge for a forced failover, which replaces a primary that is lost.</param>
     /// <param name="maxLagBytes">The maximum replay lag of a candidate in a planned failover, in bytes.</param>
     /// <param name="site">The site of the new primary; null for the active one.</param>
+    /// <param name="externalSlots">rejoin.external_slots; null for none.</param>
     public static IReadOnlyList<CandidateVerdict> Judge(
-        IReadOnlyList<NodeObservation> nodes, NodeObservation? primary, bool forced, long maxLagBytes, string? site = null)
+        IReadOnlyList<NodeObservation> nodes, NodeObservation? primary, bool forced, long maxLagBytes, string? site = null,
+        IReadOnlyList<string>? externalSlots = null)
     {
         var elsewhere = nodes.Where(n => !IsAt(site, n.Node)).ToList();
         nodes = [.. nodes.Except(elsewhere)];
@@ -38,7 +40,7 @@ internal static class CandidateRule
         // ranks after a tested node with the same number.
         var ranked = judged.Where(j => j.Objections.Count == 0).Select(j => j.Node)
             .OrderBy(n => (n.Serving is null ? primary : n)?.ServingFaults).ThenBy(n => n.Serving is null)
-            .ThenBy(n => forced ? 0 : CountLostSlots(primary, n))
+            .ThenBy(n => forced ? 0 : CountLostSlots(primary, n, externalSlots ?? []))
             .ThenBy(n => RankingKeyOf(n, forced), NodePreference.InPlaceOf(primary?.Node.FailureDomain))
             .Select((n, i) => new CandidateVerdict(n.Name, true, i + 1, [Describe(n)]));
         var rejected = judged.Where(j => j.Objections.Count > 0).OrderBy(j => j.Node.Name, StringComparer.Ordinal)
@@ -164,8 +166,18 @@ internal static class CandidateRule
         return objections;
     }
 
-    private static int CountLostSlots(NodeObservation? primary, NodeObservation candidate) =>
-        primary?.Postgres is { } server ? LogicalSlots.LostWith(server, candidate.Postgres).Count : 0;
+    /// <summary>Each of these slots would refuse the failover. A rewind, for example, leaves a standby without their earlier WAL.</summary>
+    private static int CountLostSlots(NodeObservation? primary, NodeObservation candidate, IReadOnlyList<string> externalSlots)
+    {
+        if (primary?.Postgres is not { } server)
+        {
+            return 0;
+        }
+
+        var logical = LogicalSlots.LostWith(server, candidate.Postgres);
+        var physical = ExternalSlots.LostWith(server, candidate.Postgres, externalSlots);
+        return logical.Count + physical.Count;
+    }
 
     private static RankingKey RankingKeyOf(NodeObservation node, bool forced) => new(node.Name, node.Node.FailureDomain, node.Node.Weight)
     {
