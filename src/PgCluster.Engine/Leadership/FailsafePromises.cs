@@ -41,6 +41,21 @@ internal sealed class FailsafePromises(ClusterConfig file, LeadershipNotes notes
         }
     }
 
+    /// <summary>
+    /// Like <see cref="IsPromised"/>, but also true while the first <see cref="Observe"/> could still assume an inherited promise.
+    /// </summary>
+    public bool MayBePromised
+    {
+        get
+        {
+            lock (_sync)
+            {
+                var mayInherit = file.Leader.Failsafe && _startedAt is { } at && time.GetElapsedTime(at) < file.Leader.Ttl;
+                return mayInherit || IsPromised;
+            }
+        }
+    }
+
     public NodeMemory AddTo(NodeMemory memory) =>
         memory with { SeenLeader = Seen.Node, SeenTerm = Seen.Term, LeaderPosition = LeaderPosition };
 

@@ -345,7 +345,7 @@ internal sealed class NodeContext : AgentContext, IAgentBasics, IStoreView, ILoc
         LastFailure = Rejoin.LastFailure,
         FailureRemedy = Standing.Reservation?.Remedy ?? Rejoin.Remedy,
         ReplaySeconds = _replay.SecondsLeft(status),
-        IsPromised = Promises.IsPromised ? true : null,
+        IsPromised = Promises.MayBePromised ? true : null,
         LeaderPosition = Promises.LeaderPosition,
         FilePolicy = FilePolicy,
         FailoverTime = Lease is { IsHeld: true, Enforced: true } ? FailoverTime : null,

@@ -42,7 +42,7 @@ internal sealed partial record NodeReport(string Name, PostgresStatus Postgres, 
     /// </summary>
     public bool? RecordsAreOutdated { get; init; }
 
-    /// <summary>True while the agent has promised the last leader not to replace it (leader.failsafe); otherwise null.</summary>
+    /// <summary>True while the agent may have promised the last leader not to replace it (leader.failsafe); otherwise null.</summary>
     public bool? IsPromised { get; init; }
 
     /// <summary>The position that a leader without etcd sent last; null if the record in etcd is at least as recent.</summary>

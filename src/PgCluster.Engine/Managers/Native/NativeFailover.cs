@@ -235,11 +235,24 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     private async Task<string> UntilPromisesExpireAsync(string[] nodes, CancellationToken cancellationToken)
     {
         await Time.WaitWhileAsync(
-            async () =>
-                (await Store.GetReportsAsync(cancellationToken)).Any(report => report.IsPromised == true && nodes.Contains(report.Name)),
+            async () => (await Task.WhenAll(nodes.Select(node => IsPromisedAsync(node, cancellationToken)))).Contains(true),
             Config.Agent.ProbeInterval / 4, cancellationToken);
 
         return "no agent confirms the last leader";
+    }
+
+    /// <summary>Asks the agent, because etcd has no report of one that has just started.</summary>
+    private async Task<bool> IsPromisedAsync(string node, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await Peers.Node(node).GetStatusAsync(cancellationToken)).IsPromised == true;
+        }
+        catch (PgClusterException)
+        {
+            // Waiting only avoids a refusal. An agent that has promised refuses its vote and its promotion itself.
+            return false;
+        }
     }
 
     private async Task<string> RecheckNodesAsync(CancellationToken cancellationToken)
