@@ -50,7 +50,8 @@ internal sealed class FailsafePromises(ClusterConfig file, LeadershipNotes notes
         {
             lock (_sync)
             {
-                var mayInherit = file.Leader.Failsafe && _startedAt is { } at && time.GetElapsedTime(at) < file.Leader.Ttl;
+                // The cluster's policy, which is still unread, can turn on leader.failsafe.
+                var mayInherit = _startedAt is { } at && time.GetElapsedTime(at) < file.Leader.Ttl;
                 return mayInherit || IsPromised;
             }
         }

@@ -25,6 +25,11 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
     /// <summary>True to run operations in the client, as a client or cluster of an older version does.</summary>
     public bool RunsLocally { get; set; }
 
+    /// <summary>How long the operator reads a plan before confirming it.</summary>
+    public TimeSpan ConfirmationTime { get; set; }
+
+    public bool IsReadingPlan { get; private set; }
+
     /// <inheritdoc cref="RunPlannedAsync"/>
     public Task<OperationOutcome?> FailOverAsync(FailoverRequest request) =>
         RunPlannedAsync(scope => FailoverOperation.For(scope, request), order => order with { Failover = request });
@@ -89,6 +94,10 @@ internal sealed class Operator(SimulatedCluster cluster, Host host)
             {
                 cluster.Exclusions.OnRequested(plan.Id, request with { Force = plan.Forced });
             }
+
+            IsReadingPlan = true;
+            await Task.Delay(ConfirmationTime, client.Clock);
+            IsReadingPlan = false;
 
             IOperation runner = RunsLocally || withRequest is null ? operation : DelegatedOperation.Of(operation, withRequest);
             var report = await runner.RunAsync(null, default);

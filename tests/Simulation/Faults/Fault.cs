@@ -83,10 +83,21 @@ internal sealed record Scene(SimulatedCluster Cluster, Node Victim, Snapshots Sn
         }
     }
 
-    /// <summary>Fails the run unless an operation that met no fault has succeeded.</summary>
+    /// <summary>
+    /// Requires success only in a drill, because the operation may fail beside other faults. A scripted scenario is not a drill by default,
+    /// and uses <see cref="RequireSuccess"/>.
+    /// </summary>
     public void ExpectSuccess(string operation, OperationOutcome? outcome)
     {
-        if (IsAlone && outcome != OperationOutcome.Succeeded)
+        if (IsAlone)
+        {
+            RequireSuccess(operation, outcome);
+        }
+    }
+
+    public void RequireSuccess(string operation, OperationOutcome? outcome)
+    {
+        if (outcome != OperationOutcome.Succeeded)
         {
             World.Fail($"{operation} without faults has ended as {outcome?.ToString() ?? "refused"}");
         }

@@ -87,7 +87,7 @@ internal static class MajorUpgrades
             await scene.Cluster.Operator.FailOverAsync(new());
             await scene.HoldAsync();
             snapshots.Add(scene.Cluster.Etcd.TakeSnapshot());
-            (scene with { IsAlone = true }).ExpectSuccess("a major upgrade", await scene.Cluster.Operator.UpgradeAsync(version));
+            scene.RequireSuccess("a major upgrade", await scene.Cluster.Operator.UpgradeAsync(version));
             await scene.Cluster.Operator.CompleteUpgradeAsync();
             await scene.HoldAsync();
         }
@@ -117,7 +117,7 @@ internal static class MajorUpgrades
         var (cluster, absent) = (scene.Cluster, scene.Cluster.Nodes[2]);
         absent.Host.PowerOff();
         await scene.HoldAsync();
-        (scene with { IsAlone = true }).ExpectSuccess("a major upgrade", await cluster.Operator.UpgradeAsync(New));
+        scene.RequireSuccess("a major upgrade", await cluster.Operator.UpgradeAsync(New));
         await WithoutOthersAsync(scene, absent, () =>
         {
             absent.Boot();
@@ -131,7 +131,7 @@ internal static class MajorUpgrades
         await WithoutOthersAsync(scene, scene.Cluster[scene.Cluster.Records.Upgrade!.RollbackNode!], async () =>
         {
             await scene.HoldAsync();
-            (scene with { IsAlone = true }).ExpectSuccess("a rollback", await scene.Cluster.Operator.RollBackUpgradeAsync());
+            scene.RequireSuccess("a rollback", await scene.Cluster.Operator.RollBackUpgradeAsync());
         });
     }
 

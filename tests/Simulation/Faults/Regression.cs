@@ -138,7 +138,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
     {
         var target = scene.Victim;
         var old = target.Server.Files with { };
-        scene.ExpectSuccess("a planned failover", await scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" }));
+        scene.RequireSuccess("a planned failover", await scene.Cluster.Operator.FailOverAsync(new() { Target = "pg2" }));
         await scene.WaitAsync(Seconds(15), Seconds(20));
         var failover = scene.Cluster.Operator.FailOverAsync(new() { Target = target.Name });
         await scene.UntilAsync(() => scene.Cluster.LastLeader?.Node == target.Name);

@@ -17,7 +17,26 @@ internal static class RestartScenarios
         new(WithoutStandbyLease, new("etcd-lost-while-an-abandoned-term-is-resumed", LoseEtcdDuringResumptionAsync)),
         new(Shipped, new("replaced-primary-restarts-its-agent-while-etcd-is-full", RestartWhileFullAsync)),
         new(Shipped, new("frozen-agent-is-reloaded-beside-a-dead-watchdog", ReloadFrozenAgentAsync)),
+        new(Shipped.WithoutPoolers(), new("agent-restarts-before-a-forced-failover-is-confirmed", RestartBeforeConfirmationAsync)),
     ];
+
+    /// <summary>No agent is promised when the plan is created. The new agent of the target assumes a promise.</summary>
+    private static async Task RestartBeforeConfirmationAsync(Scene scene)
+    {
+        var (dba, target) = (scene.Cluster.Operator, scene.Cluster["pg2"]);
+        await HostFaults.WhileOffAsync(scene.Victim, async () =>
+        {
+            await dba.SuspendAsync();
+            await scene.WaitAsync(Seconds(30), Seconds(31));
+            dba.ConfirmationTime = Seconds(1);
+            var failover = dba.FailOverAsync(new() { Target = target.Name, Force = true });
+            await scene.UntilAsync(() => dba.IsReadingPlan);
+            target.Agent!.Process.Kill();
+            target.StartAgent();
+            scene.RequireSuccess("a forced failover", await failover);
+            await dba.ResumeAsync();
+        });
+    }
 
     /// <summary>The successor clears the watchdog's file, but cannot take over. Nothing enforces the standby lease meanwhile.</summary>
     private static async Task ReloadFrozenAgentAsync(Scene scene)

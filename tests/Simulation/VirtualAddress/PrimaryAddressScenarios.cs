@@ -77,7 +77,7 @@ internal static class PrimaryAddressScenarios
     {
         var drain = scene.Cluster.Operator.SuspendAsync(new() { Node = scene.Victim.Name, HandsOver = true, Why = "drill", Actor = "dba" });
         await ExpectMoveAsync(scene, mayOverlap: false);
-        (scene with { IsAlone = true }).ExpectSuccess("a drain", await drain);
+        scene.RequireSuccess("a drain", await drain);
         await scene.Cluster.Operator.ResumeAsync(scene.Victim.Name);
     }
 
@@ -119,7 +119,7 @@ internal static class PrimaryAddressScenarios
     {
         foreach (var site in (string[])["b", SiteConfig.Main])
         {
-            (scene with { IsAlone = true }).ExpectSuccess("a site move", await scene.Cluster.Operator.FailOverAsync(new() { Site = site }));
+            scene.RequireSuccess("a site move", await scene.Cluster.Operator.FailOverAsync(new() { Site = site }));
             await scene.World.Outside.After(Delay);
             if (AddressOracle.FindMisplaced(scene.Cluster) is { } outage)
             {

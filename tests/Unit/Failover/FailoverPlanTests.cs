@@ -211,7 +211,8 @@ public sealed class FailoverPlanTests
         var forced = Assess(PrimaryGone(), new FailoverRequest { Force = true });
         Assert.Null(forced.Refusal);
         Assert.True(forced.Forced);
-        Assert.Equal(["lock", "recheck", "pause", "promote", "repoint", "resume", "publish", "follow"], forced.Steps.Select(s => s.Name));
+        Assert.Equal(
+            ["lock", "fence", "recheck", "pause", "promote", "repoint", "resume", "publish", "follow"], forced.Steps.Select(s => s.Name));
         Assert.Equal("pg03", forced.Steps.Single(s => s.Name == "follow").Node);
     }
 

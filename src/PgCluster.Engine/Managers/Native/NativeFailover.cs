@@ -41,10 +41,12 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                 Options.MigrateTimeout,
                 Guarded(UntilFencedAsync));
         }
-        else if (Plan.Forced && view.Nodes.Where(n => n.Report?.IsPromised == true).Select(n => n.Name).ToArray() is [_, ..] promised)
+        else if (Plan.Forced)
         {
-            Step("fence", "wait until the promises to the last leader have expired (leader.failsafe)", promised,
-                Config.Leader.Ttl + Options.MigrateTimeout, Guarded(ct => UntilPromisesExpireAsync(promised, ct)));
+            // The plan cannot know which agents will be promised: one that restarts before the run assumes a promise.
+            string[] agents = [.. view.Nodes.Where(n => n.Report is not null).Select(n => n.Name)];
+            Step("fence", "wait until any promises to the last leader have expired (leader.failsafe)", agents,
+                Config.Leader.Ttl + Options.MigrateTimeout, Guarded(ct => UntilPromisesExpireAsync(agents, ct)));
         }
 
         if (Plan.Forced && view.Nodes.Any(n => n.Name == target && n.Node.IsRemote))
