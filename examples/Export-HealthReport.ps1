@@ -24,7 +24,8 @@ $checks = @(
 
 # A cluster that is missing from the report must not pass as healthy.
 $problems = @($unread) + @($unchecked) + @(if (-not $checks) { "no cluster was checked for '$Cluster'" })
-$checks += $problems.ForEach{ [PgCluster.PreflightCheck]::new('Report', 'Failed', "$_", 'check the configuration files', 'PreflightFailed') }
+$remedy = 'check the configuration files or cluster directories in ~/.config/pgcluster; a link to a directory is enough'
+$checks += $problems.ForEach{ [PgCluster.PreflightCheck]::new('Report', 'Failed', "$_", $remedy, 'PreflightFailed') }
 
 $rows = @($checks | Select-Object Cluster, Node, Name, Status, CausedBy, Evidence, Remedy)
 $rows | Export-Csv (Join-Path $Path health.csv)

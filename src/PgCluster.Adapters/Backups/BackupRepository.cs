@@ -36,7 +36,18 @@ internal sealed class BackupRepository(ServerInstance server, ServerSql db, PgBa
         var catalog = await CatalogReader.ReadAsync(engine, depth, cancellationToken);
         _repositories = catalog.Repositories;
         _owner = catalog.Owner;
-        return catalog with { FreeBytes = engine.Config.IsDirectory ? new DriveInfo(engine.Config.Repository).AvailableFreeSpace : null };
+        if (!engine.Config.IsDirectory)
+        {
+            return catalog;
+        }
+
+        var archive = Path.Combine(engine.Config.Repository, "archive", engine.Config.Stanza);
+        var isUnwritable = Directory.Exists(archive) && !PathAccess.CanWrite(archive, server.Owner);
+        return catalog with
+        {
+            FreeBytes = new DriveInfo(engine.Config.Repository).AvailableFreeSpace,
+            UnwritableDirectory = isUnwritable ? archive : null,
+        };
     }
 
     public async Task<string?> FindNewTablespaceAsync(string label, CancellationToken cancellationToken)

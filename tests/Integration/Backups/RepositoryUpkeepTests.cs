@@ -39,6 +39,25 @@ public sealed class RepositoryUpkeepTests
     }
 
     [Fact]
+    public async Task A_repository_that_a_node_can_only_read_fails_the_check_before_any_WAL_is_refused()
+    {
+        await using var lab = await StartAsync([], nodes: 1);
+        await lab.BackUpAsync();
+        var archive = Path.Combine(lab.Repository, "archive", lab.Config.Backup.Stanza);
+        await lab.RunAsync("/usr/bin/chmod", "u-w", archive);
+
+        // A new agent examines the repository at once.
+        await lab.KillAsync("agent-pg01");
+        await lab.StartAgainAsync("agent-pg01");
+        await Poll.UntilAsync("the check fails", async () =>
+            (await lab.FailedAsync("BackupNode")).Contains($"{archive} is not writable", StringComparison.Ordinal));
+
+        await lab.RunAsync("/usr/bin/chmod", "u+w", archive);
+        await lab.BackUpAsync();
+        await Poll.UntilAsync("the check passes", async () => await lab.FailedAsync("BackupNode") == "");
+    }
+
+    [Fact]
     [Trait("Run", "soak")]
     public async Task A_backup_waits_for_a_backlog_of_the_archiver()
     {

@@ -9,7 +9,7 @@ internal static class ArchiveChecks
 {
     private const string Name = "Archiver";
     private const string Repair =
-        "fix archive_command; the server log has its errors, and Get-PgClusterLog -Source Postgres shows those of pgBackRest";
+        "correct the error of archive_command, which is in the server log; for pgBackRest, run Get-PgClusterLog -Source Postgres";
 
     // A segment that has waited this long is held by a command that hangs, or by an archiver that cannot keep up.
     private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
@@ -29,16 +29,28 @@ internal static class ArchiveChecks
             return Archiver(primary, options);
         }
 
-        return (Problem(server, options, options.MigrateTimeout), ArchiveRule.CanTakeOver(target.Postgres, server)) switch
+        var problem = Problem(server, options, options.MigrateTimeout);
+        if (problem is not null && !ArchiveRule.CanTakeOver(target.Postgres, server))
         {
-            ({ } problem, true) =>
-                new(Name, CheckStatus.Warning, $"{problem}; {target.Name} will archive them after its promotion", Repair),
-            ({ } problem, false) => new(Name, CheckStatus.Failed,
+            return new(Name, CheckStatus.Failed,
                 $"{problem}; {target.Name} cannot archive them because it lacks that WAL, has archive_mode = off, or runs agent 0.1.0",
-                Repair),
-            _ when target.Postgres is { Archive: null } => NotArchiving(target.Name),
-            _ => Passed(server),
-        };
+                Repair);
+        }
+
+        if (target.Postgres is { Archive: null })
+        {
+            return NotArchiving(target.Name);
+        }
+
+        if (target.Report?.Backup?.Problem is { } obstacle)
+        {
+            return new(Name, CheckStatus.Warning, $"WAL would accumulate on {target.Name}, which cannot archive: {obstacle}",
+                "correct that first, or choose another target");
+        }
+
+        return problem is null
+            ? Passed(server)
+            : new(Name, CheckStatus.Warning, $"{problem}; {target.Name} will archive them after its promotion", Repair);
     }
 
     /// <summary>

@@ -44,7 +44,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         else if (Plan.Forced)
         {
             // The plan cannot know which agents will be promised: one that restarts before the run assumes a promise.
-            string[] agents = [.. view.Nodes.Where(n => n.Report is not null).Select(n => n.Name)];
+            string[] agents = [.. view.Nodes.Where(n => n.Answers).Select(n => n.Name)];
             Step("fence", "wait until any promises to the last leader have expired (leader.failsafe)", agents,
                 Config.Leader.Ttl + Options.MigrateTimeout, Guarded(ct => UntilPromisesExpireAsync(agents, ct)));
         }

@@ -179,6 +179,11 @@ internal sealed partial class BackupLoop(
                 return problem;
             }
 
+            if (catalog?.UnwritableDirectory is { } directory)
+            {
+                return $"{directory} is not writable; check its permissions, and whether it is mounted read-only";
+            }
+
             var lacksLeadersBackups =
                 server.Role == NodeRole.Standby && records.Status?.Newest is not null && catalog is { Backups.Count: 0 };
             return lacksLeadersBackups

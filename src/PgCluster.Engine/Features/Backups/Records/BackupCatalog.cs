@@ -50,6 +50,9 @@ internal sealed record BackupCatalog(string? SystemIdentifier)
     /// <summary>Null unless the repository is a directory.</summary>
     public long? FreeBytes { get; init; }
 
+    /// <summary>The archive's directory if this node may not write to it; null also if the repository is not a directory.</summary>
+    public string? UnwritableDirectory { get; init; }
+
     /// <summary>wal_segment_size.</summary>
     public ulong SegmentBytes { get; init; } = 16 << 20;
 

@@ -67,10 +67,7 @@ internal static class BackupHealth
         yield return new("BackupRepository", CheckStatus.Passed, "the leader can read the backup repository");
         foreach (var gap in status.Gaps ?? [])
         {
-            yield return new("BackupWal", CheckStatus.Failed, gap,
-                "for the history file of another server, run Invoke-PgFailover to begin a later timeline, or move the file away; "
-                    + "put a missing file back; otherwise verify that a backup follows, "
-                    + "and keep the earlier backups, which still restore the time before it");
+            yield return new("BackupWal", CheckStatus.Failed, gap, RemedyOf(gap));
         }
 
         if (status is { FreeBytes: { } free, NewestFull.StoredBytes: var needed })
@@ -105,6 +102,17 @@ internal static class BackupHealth
                 remedy ?? "check the access to the repository"),
             _ => new(Name, CheckStatus.Passed, evidence),
         };
+    }
+
+    private static string RemedyOf(string gap)
+    {
+        if (gap.Contains(RestorableRanges.OfAnotherServer, StringComparison.Ordinal))
+        {
+            return "run Invoke-PgFailover to begin a later timeline, or move that file out of the repository";
+        }
+
+        return "put what is missing back, or run Backup-PgCluster -Type Full; "
+            + "a gap fails this check until the backups before it expire, or you remove them with Remove-PgBackup";
     }
 
     private static PreflightCheck Age(BackupConfig config, BackupStatus status, DateTimeOffset now)

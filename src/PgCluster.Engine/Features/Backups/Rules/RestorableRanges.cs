@@ -8,6 +8,9 @@ namespace PgCluster.Engine.Features.Backups;
 /// </summary>
 internal static class RestorableRanges
 {
+    /// <summary>Marks the gap that is a foreign history file. etcd stores the gaps as text.</summary>
+    public const string OfAnotherServer = "of another server";
+
     /// <summary>
     /// Finds the restorable ranges on the current timeline and on each abandoned one, and the gaps in the archive. A "line" in this class
     /// is the history of one timeline, along which a recovery replays.
@@ -128,7 +131,7 @@ internal static class RestorableRanges
             if (IsOfAnotherServer(history, current))
             {
                 var fork = history.ForkFrom(current)?.Lsn ?? history.Switches[^1].Lsn;
-                yield return $"the archive has {TimelineHistory.FileName(history.Timeline)} of another server, "
+                yield return $"the archive has {TimelineHistory.FileName(history.Timeline)} {OfAnotherServer}, "
                     + $"so a recovery that follows the latest timeline loses the WAL after {fork}";
             }
         }
