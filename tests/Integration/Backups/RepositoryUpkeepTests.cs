@@ -43,7 +43,7 @@ public sealed class RepositoryUpkeepTests
     {
         await using var lab = await StartAsync([], nodes: 1);
         await lab.BackUpAsync();
-        var archive = Path.Combine(lab.Repository, "archive", lab.Config.Backup.Stanza);
+        var archive = Directory.GetDirectories(Path.Combine(lab.Repository, "archive")).Single();
         await lab.RunAsync("/usr/bin/chmod", "u-w", archive);
 
         // A new agent examines the repository at once.
