@@ -18,25 +18,43 @@ internal static class RestartScenarios
         new(Shipped, new("replaced-primary-restarts-its-agent-while-etcd-is-full", RestartWhileFullAsync)),
         new(Shipped, new("frozen-agent-is-reloaded-beside-a-dead-watchdog", ReloadFrozenAgentAsync)),
         new(Shipped.WithoutPoolers(), new("agent-restarts-before-a-forced-failover-is-confirmed", RestartBeforeConfirmationAsync)),
+        new(
+            ClusterSetup.Shipped(5).WithoutPoolers(),
+            new("agent-freezes-before-a-forced-failover-is-confirmed", FreezeBeforeConfirmationAsync)),
     ];
 
     /// <summary>No agent is promised when the plan is created. The new agent of the target assumes a promise.</summary>
-    private static async Task RestartBeforeConfirmationAsync(Scene scene)
+    private static Task RestartBeforeConfirmationAsync(Scene scene) => ForceToPg2Async(scene, beforeConfirmation: () =>
     {
-        var (dba, target) = (scene.Cluster.Operator, scene.Cluster["pg2"]);
-        await HostFaults.WhileOffAsync(scene.Victim, async () =>
-        {
-            await dba.SuspendAsync();
-            await scene.WaitAsync(Seconds(30), Seconds(31));
-            dba.ConfirmationTime = Seconds(1);
-            var failover = dba.FailOverAsync(new() { Target = target.Name, Force = true });
-            await scene.UntilAsync(() => dba.IsReadingPlan);
-            target.Agent!.Process.Kill();
-            target.StartAgent();
-            scene.RequireSuccess("a forced failover", await failover);
-            await dba.ResumeAsync();
-        });
+        scene.Cluster["pg2"].Agent!.Process.Kill();
+        scene.Cluster["pg2"].StartAgent();
+    });
+
+    /// <summary>The plan has seen the agent of pg5, which the failover does not need.</summary>
+    private static async Task FreezeBeforeConfirmationAsync(Scene scene)
+    {
+        var bystander = scene.Cluster["pg5"].Agent!.Process;
+        await ForceToPg2Async(scene, beforeConfirmation: bystander.Freeze);
+        bystander.Thaw();
     }
+
+    private static Task ForceToPg2Async(Scene scene, Action beforeConfirmation) => HostFaults.WhileOffAsync(scene.Victim, async () =>
+    {
+        var dba = scene.Cluster.Operator;
+        await dba.SuspendAsync();
+        await scene.WaitAsync(Seconds(30), Seconds(31));
+        dba.ConfirmationTime = Seconds(1);
+        var failover = dba.FailOverAsync(new() { Target = "pg2", Force = true, AllowDataLoss = true });
+        await scene.UntilAsync(() => dba.IsReadingPlan);
+        beforeConfirmation();
+        var outcome = await failover;
+        if (scene.Cluster.LastLeader?.Node != "pg2")
+        {
+            scene.World.Fail($"a forced failover has ended as {outcome} without a promotion");
+        }
+
+        await dba.ResumeAsync();
+    });
 
     /// <summary>The successor clears the watchdog's file, but cannot take over. Nothing enforces the standby lease meanwhile.</summary>
     private static async Task ReloadFrozenAgentAsync(Scene scene)

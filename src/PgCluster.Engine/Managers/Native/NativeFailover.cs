@@ -246,11 +246,12 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     /// <summary>Asks the agent, because etcd has no report of one that has just started.</summary>
     private async Task<bool> IsPromisedAsync(string node, CancellationToken cancellationToken)
     {
+        using var limit = new TimeLimit(Options.HealthCheckTimeout, Time, cancellationToken);
         try
         {
-            return (await Peers.Node(node).GetStatusAsync(cancellationToken)).IsPromised == true;
+            return (await Peers.Node(node).GetStatusAsync(limit.Token)).IsPromised == true;
         }
-        catch (PgClusterException)
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             // Waiting only avoids a refusal. An agent that has promised refuses its vote and its promotion itself.
             return false;
