@@ -180,7 +180,8 @@ internal static class ConfigSchema
             { "base_backup", TrueOrFalse, r => r.BaseBackup, (r, v) => r with { BaseBackup = v },
                 "Allow the agent to reinitialize the node from a base backup if it cannot rejoin otherwise." },
             { "keep_copy", TrueOrFalse, r => r.KeepCopy, (r, v) => r with { KeepCopy = v },
-                "Before a rewind or reinitialization, keep the data that would be discarded next to the data directory." },
+                "Keep what a rejoin discards, next to the data directory: the diverged WAL of a rewind, or the whole directory that a "
+                    + "base backup replaces." },
             { "keep_wal_limit", Size, r => r.KeepWalLimit, (r, v) => r with { KeepWalLimit = v },
                 "Disk space for keeping the WAL that rewinds and reinitializations discard. The oldest is removed first. 0 keeps none." },
             { "slots", TrueOrFalse, r => r.Slots, (r, v) => r with { Slots = v },
@@ -271,7 +272,8 @@ internal static class ConfigSchema
             c => c.Synchronous, (c, s) => c with { Synchronous = s })
         {
             { "mode", Choice<SynchronousMode>(), s => s.Mode, (s, v) => s with { Mode = v },
-                "manual: never change synchronous_standby_names. performance: asynchronous replication. availability: synchronous "
+                "manual: you set synchronous_standby_names, and the agents correct a standby's list only if it would name too few nodes "
+                    + "after a promotion. performance: asynchronous replication. availability: synchronous "
                     + "replication, with fewer or no synchronous standbys while too few are available. protection: always synchronous; "
                     + "commits block while too few are available." },
             { "standbys", Integer("standbys", 1, 100), s => s.Standbys, (s, v) => s with { Standbys = v },

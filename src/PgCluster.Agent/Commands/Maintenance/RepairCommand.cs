@@ -14,7 +14,10 @@ internal static class RepairCommand
             Description =
                 "Follow repoints the standby, Rewind runs pg_rewind, and Clone takes a base backup. Default: Auto, the first that works."
         };
-        var keep = new Option<bool>("--keep-copy") { Description = "Keep the discarded data in a directory next to the data directory." };
+        var keep = new Option<bool>("--keep-copy")
+        {
+            Description = "Keep the diverged WAL, or a replaced data directory, next to the data directory."
+        };
         var command = new Command("repair", "Rejoins a node as a standby of the primary, with a rewind or a base backup if necessary.")
         {
             node, method, keep, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes
