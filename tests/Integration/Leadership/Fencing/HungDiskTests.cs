@@ -1,3 +1,4 @@
+using Npgsql;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Labs;
 
@@ -31,7 +32,7 @@ public sealed class HungDiskTests
             await ProgramCache.RunAsync("/sbin/fsfreeze", "--freeze", disk);
             try
             {
-                Assert.Equal(lab.PortOf(await lab.UntilReplacedAsync("pg02")), await lab.WriteThroughAsync("app"));
+                Assert.Equal(lab.PortOf(await lab.UntilReplacedAsync("pg02")), await WriteBesideHungSessionsAsync(lab));
             }
             finally
             {
@@ -43,6 +44,22 @@ public sealed class HungDiskTests
         finally
         {
             await ProgramCache.RunAsync("umount", "--lazy", disk);
+        }
+    }
+
+    /// <summary>
+    /// Shortly after the failover, the proxy closes the sessions that still wait for the old primary. PgBouncer before 1.24 then
+    /// disconnects every client of the database, once.
+    /// </summary>
+    private static async Task<int> WriteBesideHungSessionsAsync(ClusterLab lab)
+    {
+        try
+        {
+            return await lab.WriteThroughAsync("app");
+        }
+        catch (PostgresException e) when (e.MessageText == "database removed")
+        {
+            return await lab.WriteThroughAsync("app");
         }
     }
 }

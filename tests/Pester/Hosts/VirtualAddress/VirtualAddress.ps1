@@ -132,6 +132,9 @@ $clients = Measure-Driver $address -States sending {
 }
 Wait-Until { ($seen.CutOff = @(Get-Problem) -match '^ClientProbe Failed') } 'the probe to fail'
 Unblock-Packet $primary
+
+# The pooler's abandoned clients wait until it retries its login. Until then, ClientErrors can pass now and still fail in the next step.
+Wait-Until { (Get-PgPooler $holder).ClientsWaiting -eq 0 } 'the pooler to serve its waiting clients'
 Wait-Healthy
 $seen.CutOffPooler = @{ Clients = $clients; Before = $holder; After = @(Get-Holder) }
 Write-Information "the clients of the pooler that was cut off waited $($clients.GapSeconds) s" -InformationAction Continue
