@@ -27,16 +27,9 @@ sealed class TestEquipment(Repository repository, TestSelection selection, TextW
             commands.Add($"build/servers.sh {release} true");
         }
 
-        foreach (var words in commands.Select(command => command.Split(' ')))
-        {
-            log.WriteLine($"preparing: {string.Join(' ', words)}");
-            using var output = new StringWriter();
-            if (await Tool.RunAsync("bash", [repository.Path(words[0]), .. words[1..]], output, null, cancellationToken) != 0)
-            {
-                log.WriteLine(output);
-            }
-        }
-
+        // The calls of one script share its cache, and so follow each other. Different scripts run at the same time.
+        var callsByScript = commands.Select(command => command.Split(' ')).GroupBy(words => words[0]);
+        await Task.WhenAll(callsByScript.Select(calls => RunPreparationsAsync(calls, cancellationToken)));
         await _packer.PackCmdletsAsync(cancellationToken);
     }
 
@@ -79,6 +72,19 @@ sealed class TestEquipment(Repository repository, TestSelection selection, TextW
             """,
         ],
         log, cancellationToken);
+
+    async Task RunPreparationsAsync(IEnumerable<string[]> calls, CancellationToken cancellationToken)
+    {
+        foreach (var words in calls)
+        {
+            log.WriteLine($"preparing: {string.Join(' ', words)}");
+            using var output = new StringWriter();
+            if (await Tool.RunAsync("bash", [repository.Path(words[0]), .. words[1..]], output, null, cancellationToken) != 0)
+            {
+                log.WriteLine(output);
+            }
+        }
+    }
 
     /// <summary>The tour and the quick run need neither a preparation nor the Debian package.</summary>
     List<string> BeyondQuick(IReadOnlyList<TestJob> jobs) => [.. jobs.Select(job => job.Directory).Where(selection.IsBeyondQuick)];

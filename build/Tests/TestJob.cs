@@ -21,6 +21,8 @@ sealed record TestJob(string Name, string Directory, Func<TextWriter, Cancellati
     /// <summary>Something that exists once on a machine. Two jobs that need the same do not overlap.</summary>
     public string? Resource { get; init; } = TestNeeds.ResourceOf(Directory);
 
+    public bool IsOnHosts => TestDirectories.IsIn(Directory, TestNeeds.Hosts);
+
     public bool NeedsAgent { get; init; } = TestNeeds.NeedsAgent(Directory);
 
     /// <summary>True if its output goes to the console instead of a file.</summary>

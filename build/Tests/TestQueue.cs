@@ -1,37 +1,11 @@
 namespace PgCluster.Build;
 
 /// <summary>
-/// Runs jobs in their order, two at a time, and the background jobs beside them. More than two busy clusters miss the shipped timeouts on
-/// two cores.
+/// Runs two jobs at a time, and the background jobs beside them. More than two busy clusters miss the shipped timeouts on two cores.
 /// </summary>
 static class TestQueue
 {
     const int Slots = 2;
-
-    /// <summary>
-    /// Starts with the jobs on hosts, which take longest, and alternates them with the others. Jobs on hosts mostly wait, and the others
-    /// mostly compute.
-    /// </summary>
-    public static List<TestJob> Order(IReadOnlyList<TestJob> jobs)
-    {
-        var onHosts = new Queue<TestJob>(jobs.Where(job => TestDirectories.IsIn(job.Directory, TestNeeds.Hosts)));
-        var others = new Queue<TestJob>(jobs.Except(onHosts));
-        List<TestJob> ordered = [];
-        while (ordered.Count < jobs.Count)
-        {
-            if (onHosts.TryDequeue(out var job))
-            {
-                ordered.Add(job);
-            }
-
-            if (others.TryDequeue(out job))
-            {
-                ordered.Add(job);
-            }
-        }
-
-        return ordered;
-    }
 
     /// <param name="agent">The compilation of the agent, which occupies one slot.</param>
     public static async Task RunAsync(IEnumerable<TestJob> jobs, Task agent, Func<TestJob, Task> run)
@@ -42,7 +16,7 @@ static class TestQueue
         {
             while (running.Count > 0 || waiting.Count > 0)
             {
-                if (!running.Exists(one => one.Task.IsCompleted) && waiting.Find(MayStart) is { } next)
+                if (!running.Exists(one => one.Task.IsCompleted) && ChooseNext() is { } next)
                 {
                     waiting.Remove(next);
                     running.Add((run(next), next));
@@ -57,6 +31,14 @@ static class TestQueue
         finally
         {
             await Task.WhenAll(running.Select(one => one.Task)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        // A job on hosts can keep both cores busy, and the other jobs often wait. One of each kind wastes the least time.
+        TestJob? ChooseNext()
+        {
+            var startable = waiting.FindAll(MayStart);
+            var areHostsRunning = running.Exists(one => one.Job?.IsOnHosts == true);
+            return startable.Find(job => !job.IsAlone && job.IsOnHosts != areHostsRunning) ?? startable.FirstOrDefault();
         }
 
         bool MayStart(TestJob job) => job.IsBackground

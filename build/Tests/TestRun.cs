@@ -76,7 +76,7 @@ sealed class TestRun(Repository repository, string? pwsh, TestSelection selectio
             throw new BuildException("no test is selected; a directory can have tests only for --all, or only for --soak");
         }
 
-        return TestQueue.Order(jobs);
+        return jobs;
     }
 
     /// <summary>A few seeds of the simulator for the default run, which does not build the integration tests.</summary>

@@ -99,13 +99,32 @@ public sealed class TestRunnerTests
     }
 
     [Fact]
-    public void The_queue_starts_on_hosts_and_alternates()
+    public async Task The_queue_runs_two_jobs_on_hosts_together_only_when_no_other_job_is_left()
     {
-        const string OnHosts = "tests/Pester/Hosts/Disasters";
-        TestJob[] jobs = [Job("a"), Job("b"), Job("c"), Job("H") with { Directory = OnHosts }, Job("I") with { Directory = OnHosts }];
+        TestJob[] jobs = [Job("a"), Job("b"), OnHosts("H"), OnHosts("I"), OnHosts("J")];
+        var ends = jobs.ToDictionary(job => job.Name, _ => new TaskCompletionSource());
+        var starts = System.Threading.Channels.Channel.CreateUnbounded<string>();
+        var queue = TestQueue.RunAsync(jobs, Task.CompletedTask, job =>
+        {
+            starts.Writer.TryWrite(job.Name);
+            return ends[job.Name].Task;
+        });
 
-        Assert.Equal(["H", "a", "I", "b", "c"], TestQueue.Order(jobs).Select(job => job.Name));
+        await ExpectAsync("H");
+        await ExpectAsync("a", thenEnding: "a");
+        await ExpectAsync("b", thenEnding: "H");
+        await ExpectAsync("I", thenEnding: "b");
+        await ExpectAsync("J", "I", "J");
+        await queue;
+
+        async Task ExpectAsync(string start, params string[] thenEnding)
+        {
+            Assert.Equal(start, await starts.Reader.ReadAsync(TestContext.Current.CancellationToken));
+            Array.ForEach(thenEnding, name => ends[name].SetResult());
+        }
     }
+
+    private static TestJob OnHosts(string name) => Job(name) with { Directory = "tests/Pester/Hosts/Disasters" };
 
     private static TestJob Job(string name) => new(name, "", (_, _) => Task.FromResult(new SuiteResult(name, 1, 0, 0)));
 }
