@@ -127,9 +127,10 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
     }
 
     [Theory]
-    [InlineData("sleep 0.3; exit 1", Traits = ["Run", "soak"])]
-    [InlineData("sleep 5; exit 1", Traits = ["Run", "soak"])]
-    [InlineData("exit 1", Traits = ["Run", "soak"])]
+    [Trait("Run", "soak")]
+    [InlineData("sleep 0.3; exit 1")]
+    [InlineData("sleep 5; exit 1")]
+    [InlineData("exit 1")]
     [InlineData("sleep 600")]
     public async Task Failovers_do_not_wait_for_restore_command_and_put_it_back(string command)
     {

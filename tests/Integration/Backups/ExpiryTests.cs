@@ -8,6 +8,7 @@ public sealed class ExpiryTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_restore_to_the_wrong_time_can_be_repeated_and_its_backups_displace_no_earlier_one()
     {
         await using var lab = await BackupLab.StartAsync(new() { ["backup.keep_days"] = "0" }, nodes: 1);

@@ -10,6 +10,7 @@ public sealed class StandbyRepairTests(BackupLab lab) : IClassFixture<BackupLab>
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_standby_that_was_promoted_manually_and_repaired_is_elected_and_archives()
     {
         await lab.WaitUntilLedAndSoundAsync();
@@ -41,6 +42,7 @@ public sealed class StandbyRepairTests(BackupLab lab) : IClassFixture<BackupLab>
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_planned_failover_begins_a_timeline_above_the_abandoned_one()
     {
         await lab.WaitUntilLedAndSoundAsync();
@@ -79,6 +81,7 @@ public sealed class StandbyRepairTests(BackupLab lab) : IClassFixture<BackupLab>
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_standby_that_cannot_replay_the_WAL_after_the_backup_gets_a_base_backup()
     {
         await lab.WaitUntilLedAndSoundAsync();

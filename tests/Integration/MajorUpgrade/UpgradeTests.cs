@@ -133,8 +133,9 @@ public sealed class UpgradeTests
     }
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData(15)]
-    [InlineData(17, Traits = ["Run", "soak"])]
+    [InlineData(17)]
     public async Task A_subscriber_misses_no_row(int from)
     {
         await using var lab = await MajorLab.StartAsync(from, nodes: 2);

@@ -99,7 +99,7 @@ public sealed class MembersTests(MembersLab lab)
 
     [Theory]
     [InlineData("pg06", true, "pg06 streams")]
-    [InlineData("pg07", false, "pg07 streams; no active replication slot was found for pg07")]
+    [InlineData("pg07", false, "pg07 streams; no active replication slot was found for pg07", Traits = ["Run", "soak"])]
     [Trait("Run", "all")]
     public async Task Adding_a_node_waits_for_a_late_slot_but_does_not_require_one(string name, bool slotAppears, string result)
     {

@@ -48,8 +48,9 @@ public sealed class OnCallTests : IDisposable
     }
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData("manual", "Commits are blocked: too few synchronous standbys are streaming", "Commits are no longer blocked")]
-    [InlineData("availability", "Commits no longer wait for a standby", "Commits wait for a standby again", Traits = ["Run", "soak"])]
+    [InlineData("availability", "Commits no longer wait for a standby", "Commits wait for a standby again")]
     public async Task The_loss_of_all_standbys_is_reported_and_so_is_their_return(string mode, string begins, string ends)
     {
         await using var lab = new NotifyingLab { SynchronousMode = mode };

@@ -207,8 +207,9 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     }
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData(RepairMethod.Rewind)]
-    [InlineData(RepairMethod.Clone, Traits = ["Run", "soak"])]
+    [InlineData(RepairMethod.Clone)]
     public async Task A_diverged_server_rejoins_after_a_repair(RepairMethod method)
     {
         await cluster.WaitUntilSoundAsync();

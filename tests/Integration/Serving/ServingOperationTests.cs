@@ -13,6 +13,7 @@ public sealed class ServingOperationTests(ServingLab lab) : IClassFixture<Servin
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Failovers_avoid_a_standby_that_lacks_a_library_unless_every_node_lacks_it()
     {
         File.Delete(lab.FileOf("pg02", ServingLab.Library));

@@ -112,7 +112,7 @@ public sealed class AccessTests(SettingsLab lab)
     }
 
     [Fact]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     public async Task A_reinitialized_standby_has_the_user_name_maps_when_it_becomes_the_primary()
     {
         string[] rules = ["local postgres app peer map=os"], lines = [$"os {Environment.UserName} app"];

@@ -87,6 +87,7 @@ public sealed class DisasterTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_cluster_on_a_copied_disk_archives_nothing_until_it_takes_the_stanza_over()
     {
         await using var original = await BackupLab.StartAsync(new() { ["backup.stanza"] = "shop" }, nodes: 1);

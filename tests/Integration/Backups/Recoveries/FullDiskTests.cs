@@ -11,8 +11,9 @@ public sealed class FullDiskTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData(1)]
-    [InlineData(2, Traits = ["Run", "soak"])]
+    [InlineData(2)]
     public async Task A_cluster_whose_disk_is_80_percent_full_is_restored_in_place_and_the_restore_is_undone(int nodes)
     {
         await using var disk = await SmallDisk.MountAsync();

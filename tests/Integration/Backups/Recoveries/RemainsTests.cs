@@ -69,6 +69,7 @@ public sealed class RemainsTests(SingleBackupLab lab) : IClassFixture<SingleBack
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task An_interrupted_restore_whose_data_was_lost_is_not_continued()
     {
         await PrepareAsync(lab);

@@ -10,6 +10,7 @@ public sealed class RepeatedRestoreTests(SingleBackupLab lab) : IClassFixture<Si
     private const string Rows = "SELECT string_agg(id::text, ',' ORDER BY id) FROM orders";
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Each_target_has_the_rows_that_a_client_saw_there()
     {
         await lab.WriteAsync("CREATE TABLE orders (id int)");

@@ -15,8 +15,9 @@ public sealed class LostBranchTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
+    [Trait("Run", "soak")]
     [InlineData(false)]
-    [InlineData(true, Traits = ["Run", "soak"])]
+    [InlineData(true)]
     public async Task A_returned_site_yields_the_commits_of_a_failover_that_the_history_lacks(bool hasBackups)
     {
         await using var lab = new SiteLab(hasBackups);

@@ -124,9 +124,9 @@ public sealed class RestoreTests(BackupLab lab) : IClassFixture<BackupLab>
     }
 
     [Theory]
-    [Trait("Run", "all")]
+    [Trait("Run", "soak")]
     [InlineData(false)]
-    [InlineData(true, Traits = ["Run", "soak"])]
+    [InlineData(true)]
     public async Task A_standby_that_was_down_during_a_restore_is_not_elected_but_can_repeat_it(bool repeats)
     {
         await lab.WriteAsync("DROP TABLE IF EXISTS absent; CREATE TABLE absent AS SELECT 1 AS id");

@@ -3,7 +3,7 @@ using static PgCluster.Tests.Integration.Backups.UpgradedBackups.UpgradedBackupL
 
 namespace PgCluster.Tests.Integration.Backups.UpgradedBackups;
 
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class UpgradedBackupTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

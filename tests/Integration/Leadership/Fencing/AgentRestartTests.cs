@@ -6,8 +6,9 @@ namespace PgCluster.Tests.Integration.Leadership.Fencing;
 public sealed class AgentRestartTests
 {
     [Theory]
-    [InlineData(false, Traits = ["Run", "all"])]
-    [InlineData(true, Traits = ["Run", "soak"])]
+    [Trait("Run", "soak")]
+    [InlineData(false)]
+    [InlineData(true)]
     public async Task Agents_that_restart_during_an_outage_of_etcd_do_not_stop_the_primary(bool areKilled)
     {
         await using var lab = await PrivateLab.StartAsync(2);

@@ -46,6 +46,7 @@ public sealed class DivergedHistoryTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_node_that_was_promoted_at_the_same_position_as_the_leader_gets_a_base_backup()
     {
         await using var lab = await PrivateLab.StartAsync();

@@ -117,6 +117,7 @@ public sealed class LeaderWithoutEtcdTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task The_primary_accepts_writes_after_the_agents_of_all_standbys_were_reloaded()
     {
         await using var lab = await PrivateLab.StartAsync();

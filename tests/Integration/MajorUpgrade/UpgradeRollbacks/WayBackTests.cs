@@ -12,6 +12,7 @@ public sealed class WayBackTests
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_cluster_with_a_logical_slot_is_rolled_back_and_its_poolers_announce_each_version()
     {
         await using var lab = await MajorLab.StartAsync();

@@ -28,6 +28,7 @@ public sealed partial class HostTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_failover_and_a_rejoin_succeed_after_the_host_names_have_stopped_resolving()
     {
         await using var lab = await PrivateLab.StartAsync();

@@ -13,6 +13,7 @@ public sealed class LongWorkTests
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_base_backup_continues_and_the_reload_waits_for_it()
     {
         await using var lab = await PrivateLab.StartAsync();

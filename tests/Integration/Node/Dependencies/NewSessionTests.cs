@@ -21,6 +21,7 @@ public sealed class NewSessionTests
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_primary_that_rejects_only_the_agent_is_reported_and_kept()
     {
         await using var lab = await PrivateLab.StartAsync();

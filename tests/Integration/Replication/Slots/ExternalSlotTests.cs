@@ -12,6 +12,7 @@ public sealed class ExternalSlotTests(ExternalSlotLab lab) : IClassFixture<Exter
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task Pg_receivewal_misses_no_segment_over_a_planned_and_an_automatic_failover()
     {
         var folder = Directory.CreateTempSubdirectory("it-wal-").FullName;

@@ -111,6 +111,7 @@ public sealed class PoolerLoginTests(LoginLab lab)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_database_move_is_refused_until_the_target_has_the_same_verifiers()
     {
         await using var own = new LoginLab();

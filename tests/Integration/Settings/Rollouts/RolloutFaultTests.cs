@@ -101,6 +101,7 @@ public sealed class RolloutFaultTests(SettingsLab lab)
     }
 
     [Fact]
+    [Trait("Run", "soak")]
     public async Task A_node_that_was_off_during_two_changes_returns_and_can_be_promoted()
     {
         await lab.WaitUntilSoundAsync();

@@ -26,10 +26,11 @@ public sealed partial class CutoverCutTests(PublishingServers servers, ITestOutp
     }
 
     [Theory]
-    [InlineData(SwitchoverEngine.Logical, false, Traits = ["Run", "all"])]
-    [InlineData(SwitchoverEngine.Changelog, true, Traits = ["Run", "soak"])]
-    [InlineData(SwitchoverEngine.Logical, true, Traits = ["Run", "soak"])]
-    [InlineData(SwitchoverEngine.Changelog, false, Traits = ["Run", "soak"])]
+    [Trait("Run", "soak")]
+    [InlineData(SwitchoverEngine.Logical, false)]
+    [InlineData(SwitchoverEngine.Changelog, true)]
+    [InlineData(SwitchoverEngine.Logical, true)]
+    [InlineData(SwitchoverEngine.Changelog, false)]
     public async Task The_report_matches_the_databases_whichever_statement_is_cut(SwitchoverEngine engine, bool rollback)
     {
         var cuts = 0;

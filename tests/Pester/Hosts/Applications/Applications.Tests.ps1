@@ -1,6 +1,6 @@
 BeforeDiscovery { . "$PSScriptRoot/../Equipment/Bed.ps1" }
 
-Describe 'Applications that need a locale and an extension' -Tag Cluster -Skip:(-not (Test-Bed)) {
+Describe 'Applications that need a locale and an extension' -Tag Cluster, Soak -Skip:(-not (Test-Bed)) {
     BeforeAll {
         . "$PSScriptRoot/../../Support/Common.ps1"
         . "$PSScriptRoot/../Equipment/Bed.ps1"
