@@ -59,6 +59,7 @@ internal sealed record Regression(ClusterSetup Setup, Fault Fault)
         new(Three, new("automatic-failover-turned-off-by-a-reload", ReloadIntoManualModeAsync)),
         .. DowntimeScenarios.All,
         .. RestartScenarios.All,
+        .. ScheduleScenarios.All,
         .. SilenceScenarios.All,
         .. SafetyScenarios.All,
         .. AddressScenarios.All,

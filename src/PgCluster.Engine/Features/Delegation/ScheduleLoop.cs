@@ -16,6 +16,10 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
 
     // The last failed attempt to start each operation, by its id.
     private readonly Dictionary<string, (string Error, long At)> _failures = [];
+
+    // The operations, by id, that this loop has tried to mark as started and has not run, with the leader key on which the mark depended.
+    // etcd may have applied a mark without confirming it.
+    private readonly Dictionary<string, StoreCondition> _unconfirmedMarks = [];
     private volatile IReadOnlyList<(ScheduledOperation Operation, StoreEntry Entry)> _scheduled = [];
 
     private IClusterStore Store => cluster.Store;
@@ -45,7 +49,7 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
 
                 try
                 {
-                    await TryAsync(due, entry, cancellationToken);
+                    await TryAsync(entry.Key, cancellationToken);
                     _failures.Remove(due.Id);
                 }
                 catch (Exception e) when (!cancellationToken.IsCancellationRequested)
@@ -57,14 +61,31 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
         }
     }
 
-    private async Task TryAsync(ScheduledOperation due, StoreEntry entry, CancellationToken cancellationToken)
+    private async Task TryAsync(string key, CancellationToken cancellationToken)
     {
+        // Only the leader acts, and only while no operation holds the cluster lock.
         var state = await ClusterState.ReadAsync(Store, cluster.Config, cancellationToken);
-        var isLate = Time.GetUtcNow() > due.At + Window;
+        if (state.Leader?.Node != self || state.Lock is not null)
+        {
+            return;
+        }
 
-        // Only the leader acts, and only while no operation holds the cluster lock. An operation that is marked as started is left alone
-        // until its window has passed, because the agent that started it may still finish it.
-        if (state.Leader?.Node != self || state.Lock is not null || (due.IsStarted && !isLate))
+        // The key is read again, because the watch may not have seen this loop's own mark yet.
+        if (await Store.GetAsync(key, cancellationToken) is not { } current || Schedule.From([current]) is not [var (due, entry)])
+        {
+            return;
+        }
+
+        // While the leader key is unchanged, no other agent can have marked the operation.
+        var holding = state.Unchanged(StoreKeys.Leader);
+        if (_unconfirmedMarks.GetValueOrDefault(due.Id) == holding)
+        {
+            due = due with { IsStarted = false };
+        }
+
+        // A started operation is left alone until its window has passed, because the agent that started it may still finish it.
+        var isLate = Time.GetUtcNow() > due.At + Window;
+        if (Time.GetUtcNow() < due.At || (due.IsStarted && !isLate))
         {
             return;
         }
@@ -114,12 +135,19 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
         }
 
         // Mark the operation as started before it runs, so that no agent runs it twice. The transaction fails if it was cancelled or
-        // started meanwhile.
+        // started meanwhile, or if the leader has changed.
+        _unconfirmedMarks[due.Id] = holding;
         var started = await Store.CommitAsync(
-            [StoreCondition.Unchanged(entry.Key, entry)], [Schedule.Put(due with { IsStarted = true })], cancellationToken);
+            [holding, StoreCondition.Unchanged(entry.Key, entry)], [Schedule.Put(due with { IsStarted = true })], cancellationToken);
+        if (!started.Succeeded)
+        {
+            return;
+        }
+
+        _unconfirmedMarks.Remove(due.Id);
 
         // The operation adopts its own plan only to take the scheduled id, under which its report is then stored.
-        if (started.Succeeded && operation.TryAdopt(plan with { Id = due.Id }))
+        if (operation.TryAdopt(plan with { Id = due.Id }))
         {
             await host.RunAsync(operation).WaitAsync(cancellationToken);
             await Store.DeleteAsync(entry.Key, cancellationToken);
