@@ -49,7 +49,7 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
     /// <param name="written">The write position of a primary, read before this call; null for a standby.</param>
     internal ArchiveState Read(bool always, Lsn? written)
     {
-        var gaps = DurableFile.ReadOrEmpty(_gapFile, owner).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var gaps = ReadGaps();
         var latestGap = gaps.Length > 0 ? $"{gaps[^1]} (recorded in {_gapFile})" : null;
         var state = new ArchiveState(always, segmentBytes, Position: null) { Gap = latestGap };
 
@@ -89,7 +89,7 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
 
     /// <summary>Before a promotion: queues every complete file from the archive position on, or every one when that is unknown.</summary>
     /// <returns>How many files it queued, and the WAL that this node lacks.</returns>
-    internal (int Queued, string? Gap) Inherit(int timeline, Lsn received)
+    internal (int Queued, MissingWal? Missing) Inherit(int timeline, Lsn received)
     {
         var position = ReadPosition();
         var history = LocalWal.ReadHistory(_wal, timeline);
@@ -117,8 +117,13 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
 
         // A segment from the archive position on that is no longer in pg_wal is a gap. Without a position, no gap can be found.
         var missing = NamesUntilEnd().Except(segments, StringComparer.Ordinal).ToList();
-        var gap = missing.Count > 0 ? RecordGap($"WAL segments {missing[0]} to {missing[^1]} were not archived before a failover") : null;
-        return (queued.Count, gap);
+        if (missing.Count == 0)
+        {
+            return (queued.Count, null);
+        }
+
+        var gap = RecordGap($"WAL segments {missing[0]} to {missing[^1]} were not archived before a failover");
+        return (queued.Count, new MissingWal(gap, new(missing), segmentBytes));
 
         // The segment at "end" is still incomplete. A file with another name than NameAt belongs to another timeline.
         bool IsInheritedSegment(string name) => BeginOf(name) is { } begin && begin >= from && begin < end && name == NameAt(begin);
@@ -187,6 +192,22 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
         DurableFile.Write(_gapFile, $"{DurableFile.ReadOrEmpty(_gapFile, owner)}{gap}\n", Mode, owner);
         return gap;
     }
+
+    /// <summary>Removes a gap of <see cref="RecordGap"/>, and keeps the others.</summary>
+    internal void ForgetGap(string gap)
+    {
+        var others = Array.FindAll(ReadGaps(), line => line != gap);
+        if (others.Length > 0)
+        {
+            DurableFile.Write(_gapFile, string.Join('\n', others) + "\n", Mode, owner);
+            return;
+        }
+
+        using var rights = FileSystemIdentity.Of(owner);
+        DurableFile.Delete(_gapFile);
+    }
+
+    private string[] ReadGaps() => DurableFile.ReadOrEmpty(_gapFile, owner).Split('\n', StringSplitOptions.RemoveEmptyEntries);
 
     private void Rename(string name, string from, string to)
     {

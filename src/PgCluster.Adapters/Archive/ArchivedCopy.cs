@@ -3,20 +3,28 @@ using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Adapters.Archive;
 
-/// <summary>Compares a file of pg_wal with what restore_command returns for it.</summary>
+/// <summary>Examines what restore_command returns for a WAL file.</summary>
 internal static class ArchivedCopy
 {
     private static readonly TimeSpan CommandTimeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>False also when the command fails or times out.</summary>
-    internal static async Task<bool> MatchesAsync(
-        ServerInstance server, string file, string restoreCommand, CancellationToken cancellationToken)
+    /// <summary>True if it is identical to the file in pg_wal. False also when the command fails or times out.</summary>
+    internal static Task<bool> MatchesAsync(
+        ServerInstance server, string file, string restoreCommand, CancellationToken cancellationToken) => TestAsync(
+        server, file, restoreCommand, restored => Hash(restored) == Hash(server.InData(Path.Combine("pg_wal", file))), cancellationToken);
+
+    /// <summary>True if it has the size of a whole segment. False also when the command fails or times out.</summary>
+    internal static Task<bool> IsCompleteAsync(
+        ServerInstance server, string segment, long segmentBytes, string restoreCommand, CancellationToken cancellationToken) =>
+        TestAsync(server, segment, restoreCommand, restored => new FileInfo(restored).Length == segmentBytes, cancellationToken);
+
+    private static async Task<bool> TestAsync(
+        ServerInstance server, string file, string restoreCommand, Func<string, bool> accepts, CancellationToken cancellationToken)
     {
         using var program = new RestoreProgram(server, restoreCommand, CommandTimeout);
         try
         {
-            return await program.RunAsync(file, cancellationToken) == 0
-                && Hash(program.RestoredFile) == Hash(server.InData(Path.Combine("pg_wal", file)));
+            return await program.RunAsync(file, cancellationToken) == 0 && accepts(program.RestoredFile);
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException)
         {

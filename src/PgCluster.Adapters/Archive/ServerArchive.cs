@@ -16,6 +16,7 @@ internal sealed class ServerArchive(
 {
     private readonly RefusalTracker _refusals = new();
     private Archiving? _archiving;
+    private volatile MissingWal? _missing;
 
     public Task<bool> SuspendRestoreCommandAsync(CancellationToken cancellationToken) => restore.SuspendAsync(cancellationToken);
 
@@ -42,6 +43,7 @@ internal sealed class ServerArchive(
             return;
         }
 
+        await LookForMissingWalAsync(queue, cancellationToken);
         queue.RememberPartialSegments();
         if (queue.Inherited() is not { Count: > 0 } files)
         {
@@ -132,11 +134,12 @@ internal sealed class ServerArchive(
         {
             var timeline = await StandbySnapshot.ReadTimelineAsync(connection, server.Timelines, cancellationToken);
             var received = await unreplayed.FindEndAsync(connection, timeline, standby.Replayed, cancellationToken);
-            var (queued, gap) = queue.Inherit(timeline, received ?? standby.Received);
+            var (queued, missing) = queue.Inherit(timeline, received ?? standby.Received);
             PostgresLog.Inherited(server.Logger, server.Options.NodeName, queued);
-            if (gap is not null)
+            if (missing is not null)
             {
-                PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, gap);
+                _missing = missing;
+                PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, missing.Gap);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
@@ -194,7 +197,7 @@ internal sealed class ServerArchive(
     /// </summary>
     private async Task AcceptRefusalAsync(ArchiveQueue queue, string file, CancellationToken cancellationToken)
     {
-        var command = await server.Tools().ReadSettingAsync("restore_command", server.ConfigArguments, cancellationToken);
+        var command = await ReadRestoreCommandAsync(cancellationToken);
         if (command == RestoreCommandOverride.SuspendedRestoreCommand)
         {
             // The file is queued again, and verified after the operation.
@@ -218,6 +221,43 @@ internal sealed class ServerArchive(
 
         queue.MarkArchived(file);
     }
+
+    /// <summary>
+    /// Asks the archive for one of the segments that this node lacked at its promotion. The recorded gap is withdrawn when all of them were
+    /// found, and stays at the first one that was not.
+    /// </summary>
+    private async Task LookForMissingWalAsync(ArchiveQueue queue, CancellationToken cancellationToken)
+    {
+        if (_missing is not { } missing)
+        {
+            return;
+        }
+
+        var command = await ReadRestoreCommandAsync(cancellationToken);
+        if (command == RestoreCommandOverride.SuspendedRestoreCommand)
+        {
+            return;
+        }
+
+        var isArchived = command.Length > 0
+            && await ArchivedCopy.IsCompleteAsync(server, missing.Unverified.Peek(), missing.SegmentBytes, command, cancellationToken);
+        if (!isArchived)
+        {
+            _missing = null;
+            return;
+        }
+
+        missing.Unverified.Dequeue();
+        if (missing.Unverified.Count == 0)
+        {
+            _missing = null;
+            queue.ForgetGap(missing.Gap);
+            PostgresLog.ArchiveGapWithdrawn(server.Logger, server.Options.NodeName);
+        }
+    }
+
+    private Task<string> ReadRestoreCommandAsync(CancellationToken cancellationToken) =>
+        server.Tools().ReadSettingAsync("restore_command", server.ConfigArguments, cancellationToken);
 
     /// <summary>Reads archive_mode and wal_segment_size once for each postmaster, because they change only with a restart.</summary>
     private async Task<Archiving> ReadArchivingAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)

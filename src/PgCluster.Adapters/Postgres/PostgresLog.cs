@@ -139,6 +139,9 @@ internal static partial class PostgresLog
     [LoggerMessage(3055, LogLevel.Error, "The WAL archive of {Node} may have a gap: {Gap}. Take a new base backup")]
     internal static partial void ArchiveGap(ILogger logger, string node, string gap);
 
+    [LoggerMessage(3061, LogLevel.Information, "The archive has all WAL that {Node} lacked at its promotion, so that is no gap")]
+    internal static partial void ArchiveGapWithdrawn(ILogger logger, string node);
+
     [LoggerMessage(
         3056, LogLevel.Information,
         "Terminated the archiver on {Node} after the shutdown checkpoint; the remaining WAL will be archived later")]

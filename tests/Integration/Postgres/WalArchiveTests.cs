@@ -153,6 +153,43 @@ public sealed class WalArchiveTests : IAsyncDisposable
         Assert.Contains($"{lost} to {lost}", (await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [Trait("Run", "all")]
+    [InlineData("complete", false)]
+    [InlineData("cut short", true)]
+    [InlineData("deleted", true)]
+    public async Task A_gap_is_withdrawn_only_if_the_archive_has_all_of_its_segments(string lastCopy, bool remains)
+    {
+        await StartAsync("on");
+        await LearnAsync();
+        string[] lacking = [await SwitchAsync("pg01"), await SwitchAsync("pg01")];
+        await UntilArchivedAsync("pg01");
+        await _lab.QueryAsync("pg01", "CREATE TABLE next_segment ()");
+        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM pg_class");
+        await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
+        Array.ForEach(lacking, name => File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal", name)));
+        if (lastCopy == "cut short")
+        {
+            await File.WriteAllTextAsync(Path.Combine(Archive.Directory, lacking[^1]), "half", Token);
+        }
+        else if (lastCopy == "deleted")
+        {
+            File.Delete(Path.Combine(Archive.Directory, lacking[^1]));
+        }
+
+        await FailOverAsync();
+        await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
+        Assert.Contains($"{lacking[0]} to {lacking[^1]}", await ReadGapAsync(), StringComparison.Ordinal);
+
+        // Each call looks for one segment.
+        await _lab["pg02"].Archive.ResumeRestoreCommandAsync(TimeSpan.Zero, Token);
+        await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
+        await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
+        Assert.Equal(remains, await ReadGapAsync() is not null);
+
+        async Task<string?> ReadGapAsync() => (await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap;
+    }
+
     [Fact]
     [Trait("Run", "all")]
     public async Task With_archive_mode_always_a_standby_keeps_its_own_queue()

@@ -21,7 +21,8 @@ internal interface IWalArchive
     void RecordArchivePosition(Lsn position);
 
     /// <summary>
-    /// On a primary, keeps the archiver working when archive_command refuses a file that the former primary has archived.
+    /// On a primary, keeps the archiver working when archive_command refuses a file that the former primary has archived. Also
+    /// withdraws a gap that was recorded at the promotion, if restore_command returns its segments.
     /// </summary>
     Task WatchInheritedWalAsync(CancellationToken cancellationToken);
 }
