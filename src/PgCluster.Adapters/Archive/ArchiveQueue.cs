@@ -123,7 +123,7 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
         }
 
         var gap = RecordGap($"WAL segments {missing[0]} to {missing[^1]} were not archived before a failover");
-        return (queued.Count, new MissingWal(gap, new(missing), segmentBytes));
+        return (queued.Count, new MissingWal(gap, new(missing)));
 
         // The segment at "end" is still incomplete. A file with another name than NameAt belongs to another timeline.
         bool IsInheritedSegment(string name) => BeginOf(name) is { } begin && begin >= from && begin < end && name == NameAt(begin);

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using PgCluster.Adapters.Backups;
 using PgCluster.Adapters.Postgres;
 
 namespace PgCluster.Adapters.Archive;
@@ -13,10 +14,15 @@ internal static class ArchivedCopy
         ServerInstance server, string file, string restoreCommand, CancellationToken cancellationToken) => TestAsync(
         server, file, restoreCommand, restored => Hash(restored) == Hash(server.InData(Path.Combine("pg_wal", file))), cancellationToken);
 
-    /// <summary>True if it has the size of a whole segment. False also when the command fails or times out.</summary>
-    internal static Task<bool> IsCompleteAsync(
-        ServerInstance server, string segment, long segmentBytes, string restoreCommand, CancellationToken cancellationToken) =>
-        TestAsync(server, segment, restoreCommand, restored => new FileInfo(restored).Length == segmentBytes, cancellationToken);
+    /// <summary>True if it is that segment of this cluster, in its full size. False also when the command fails or times out.</summary>
+    internal static async Task<bool> IsOwnSegmentAsync(
+        ServerInstance server, string segment, string restoreCommand, CancellationToken cancellationToken)
+    {
+        var system = (await server.ReadControlAsync(cancellationToken)).SystemIdentifier;
+        return await TestAsync(server, segment, restoreCommand, IsOwn, cancellationToken);
+
+        bool IsOwn(string restored) => SegmentHeader.ReadCopy(restored, segment)?.SystemIdentifier == system;
+    }
 
     private static async Task<bool> TestAsync(
         ServerInstance server, string file, string restoreCommand, Func<string, bool> accepts, CancellationToken cancellationToken)

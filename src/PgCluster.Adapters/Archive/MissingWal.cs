@@ -6,5 +6,4 @@ namespace PgCluster.Adapters.Archive;
 /// </summary>
 /// <param name="Gap">Their line in the file of gaps.</param>
 /// <param name="Unverified">The segments that have not been found in the archive yet.</param>
-/// <param name="SegmentBytes">The size of a complete segment.</param>
-internal sealed record MissingWal(string Gap, Queue<string> Unverified, long SegmentBytes);
+internal sealed record MissingWal(string Gap, Queue<string> Unverified);

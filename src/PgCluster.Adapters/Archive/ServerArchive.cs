@@ -233,27 +233,29 @@ internal sealed class ServerArchive(
             return;
         }
 
+        // An error ends the search too. If it recurred in every round, the inherited files would never be watched.
+        _missing = null;
         var command = await ReadRestoreCommandAsync(cancellationToken);
         if (command == RestoreCommandOverride.SuspendedRestoreCommand)
         {
+            _missing = missing;
             return;
         }
 
-        var isArchived = command.Length > 0
-            && await ArchivedCopy.IsCompleteAsync(server, missing.Unverified.Peek(), missing.SegmentBytes, command, cancellationToken);
-        if (!isArchived)
+        var segment = missing.Unverified.Dequeue();
+        if (command.Length == 0 || !await ArchivedCopy.IsOwnSegmentAsync(server, segment, command, cancellationToken))
         {
-            _missing = null;
             return;
         }
 
-        missing.Unverified.Dequeue();
-        if (missing.Unverified.Count == 0)
+        if (missing.Unverified.Count > 0)
         {
-            _missing = null;
-            queue.ForgetGap(missing.Gap);
-            PostgresLog.ArchiveGapWithdrawn(server.Logger, server.Options.NodeName);
+            _missing = missing;
+            return;
         }
+
+        queue.ForgetGap(missing.Gap);
+        PostgresLog.ArchiveGapWithdrawn(server.Logger, server.Options.NodeName);
     }
 
     private Task<string> ReadRestoreCommandAsync(CancellationToken cancellationToken) =>

@@ -158,6 +158,8 @@ public sealed class WalArchiveTests : IAsyncDisposable
     [InlineData("complete", false)]
     [InlineData("cut short", true)]
     [InlineData("deleted", true)]
+    [InlineData("another segment", true)]
+    [InlineData("of another cluster", true)]
     public async Task A_gap_is_withdrawn_only_if_the_archive_has_all_of_its_segments(string lastCopy, bool remains)
     {
         await StartAsync("on");
@@ -168,13 +170,25 @@ public sealed class WalArchiveTests : IAsyncDisposable
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM pg_class");
         await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
         Array.ForEach(lacking, name => File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal", name)));
-        if (lastCopy == "cut short")
+        var last = Path.Combine(Archive.Directory, lacking[^1]);
+        switch (lastCopy)
         {
-            await File.WriteAllTextAsync(Path.Combine(Archive.Directory, lacking[^1]), "half", Token);
-        }
-        else if (lastCopy == "deleted")
-        {
-            File.Delete(Path.Combine(Archive.Directory, lacking[^1]));
+            case "cut short":
+                await File.WriteAllBytesAsync(last, (await File.ReadAllBytesAsync(last, Token))[..8192], Token);
+                break;
+            case "deleted":
+                File.Delete(last);
+                break;
+            case "another segment":
+                var first = await File.ReadAllBytesAsync(Path.Combine(Archive.Directory, lacking[0]), Token);
+                await File.WriteAllBytesAsync(last, first, Token);
+                break;
+            case "of another cluster":
+                const int SystemIdentifierAt = 24;
+                var bytes = await File.ReadAllBytesAsync(last, Token);
+                bytes[SystemIdentifierAt] ^= 1;
+                await File.WriteAllBytesAsync(last, bytes, Token);
+                break;
         }
 
         await FailOverAsync();
