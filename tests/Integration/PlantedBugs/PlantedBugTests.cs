@@ -3,7 +3,7 @@ using PgCluster.Tests.Integration.Simulation;
 namespace PgCluster.Tests.Integration.PlantedBugs;
 
 /// <summary>Each bug must be found by a part of what <see cref="SeedTests"/> runs.</summary>
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class PlantedBugTests(MutantBuild build) : IClassFixture<MutantBuild>
 {
     // The first scenario of this bug must find it with a single seed, as the quick run of the tests has.

@@ -37,7 +37,7 @@ AfterAll {
     if ($playground) { $playground | Remove-PgPlayground }
 }
 
-Describe 'Every output type that a change accepts' -Tag Cluster {
+Describe 'Every output type that a change accepts' -Tag Cluster, Soak {
     BeforeAll {
         $seed = [int]($env:PGCLUSTER_TEST_SEED ?? 1)
         $random = [random]::new($seed)

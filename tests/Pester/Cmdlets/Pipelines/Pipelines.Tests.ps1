@@ -24,7 +24,7 @@ AfterAll {
     if ($a) { Remove-PgPlayground $a, $b -ErrorAction Ignore }
 }
 
-Describe 'Every output type' -Tag Cluster {
+Describe 'Every output type' -Tag Cluster, Soak {
     BeforeAll {
         . "$PSScriptRoot/OutputTypes.ps1"
         $cmdlets = Get-Command -Module PgCluster
