@@ -327,6 +327,9 @@ export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 # Compilers and tests end before it pays to profile their code, or to compile anew what was called a few times. The count is hexadecimal.
 export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=200
 
+# Mapping each compiled method twice takes a sixth of the time of such a short process.
+export DOTNET_EnableWriteXorExecute=0
+
 # A word too many is said before anything is installed.
 case "$*" in
     demo | 'demo --json' | build | agent | pack | release | install | 'install --scope '* | clean | test | 'test --changed' | 'test '[!-]* | 'test --servers '*) ;;
