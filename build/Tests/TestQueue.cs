@@ -1,14 +1,16 @@
 namespace PgCluster.Build;
 
 /// <summary>
-/// Runs two jobs at a time, and the background jobs beside them. More than two busy clusters miss the shipped timeouts on two cores.
+/// Runs two or three jobs at a time, and the background jobs beside them. More than two busy clusters miss the shipped timeouts on two
+/// cores.
 /// </summary>
 static class TestQueue
 {
     const int Slots = 2;
 
     /// <param name="agent">The compilation of the agent, which occupies one slot.</param>
-    public static async Task RunAsync(IEnumerable<TestJob> jobs, Task agent, Func<TestJob, Task> run)
+    /// <param name="hasSpareSlot">True if the jobs wait so much that a third fits, unless the compiler or a job on hosts runs.</param>
+    public static async Task RunAsync(IEnumerable<TestJob> jobs, Task agent, bool hasSpareSlot, Func<TestJob, Task> run)
     {
         var waiting = jobs.OrderBy(job => job.IsAlone).ToList();
         List<(Task Task, TestJob? Job)> running = [(agent, null)];
@@ -41,9 +43,18 @@ static class TestQueue
             return startable.Find(job => !job.IsAlone && job.IsOnHosts != areHostsRunning) ?? startable.FirstOrDefault();
         }
 
-        bool MayStart(TestJob job) => job.IsBackground
-            || (running.FindAll(other => other.Job?.IsBackground != true) is { Count: < Slots } neighbors
-                && neighbors.TrueForAll(other => MayOverlap(job, other.Job)));
+        bool MayStart(TestJob job)
+        {
+            if (job.IsBackground)
+            {
+                return true;
+            }
+
+            var neighbors = running.Select(one => one.Job).Where(other => other?.IsBackground != true).ToList();
+            var areAllLight = !job.IsOnHosts && neighbors.TrueForAll(other => other is { IsOnHosts: false });
+            var slots = hasSpareSlot && areAllLight ? Slots + 1 : Slots;
+            return neighbors.Count < slots && neighbors.TrueForAll(other => MayOverlap(job, other));
+        }
     }
 
     /// <summary>The part of a job's duration that it adds to a run in which all slots are busy.</summary>

@@ -18,7 +18,10 @@ sealed class TestRun(Repository repository, string? pwsh, TestSelection selectio
         if (jobs.FindAll(job => earlier[job] is null) is [_, ..] pending && !IsLate)
         {
             await _equipment.PrepareAsync(pending, keepsLogs: pending.Count < jobs.Count, cancellationToken);
-            await TestQueue.RunAsync(pending, _equipment.AddAgentAsync(pending, cancellationToken), async job =>
+            var agent = _equipment.AddAgentAsync(pending, cancellationToken);
+
+            // The jobs of --all wait for leases and timeouts for a third of their time. Quick and soak tests keep their servers busy.
+            await TestQueue.RunAsync(pending, agent, hasSpareSlot: selection.Depth == TestDepth.All, async job =>
             {
                 if (!IsLate)
                 {
