@@ -58,12 +58,12 @@ internal static class DurableFile
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>.</exception>
     internal static string ReadOrEmpty(string path, OsAccount? owner = null)
     {
-        if (!File.Exists(path))
+        using var stream = OpenIfPresent(path, owner);
+        if (stream is null)
         {
             return "";
         }
 
-        using var stream = OpenAs(path, owner);
         if (owner is not null && !OperatingSystem.IsWindows() && OsAccount.OwnerOf(stream) != owner.UserId
             && (File.GetUnixFileMode(stream.SafeFileHandle) & UnixFileMode.OtherRead) == 0)
         {
@@ -79,12 +79,13 @@ internal static class DurableFile
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>.</exception>
     internal static string ReadDistrusting(string path, OsAccount? user)
     {
-        if (!File.Exists(path))
+        using var stream = OpenIfPresent(path, user);
+        if (stream is null)
         {
             return "";
         }
 
-        using var reader = new StreamReader(OpenAs(path, user));
+        using var reader = new StreamReader(stream);
         return reader.ReadToEnd();
     }
 
@@ -113,12 +114,22 @@ internal static class DurableFile
     }
 
     // Even opening a file can have an effect: a link to /dev/watchdog would reset the host.
-    private static FileStream OpenAs(string path, OsAccount? user)
+    private static FileStream? OpenIfPresent(string path, OsAccount? user)
     {
+        if (!File.Exists(path))
+        {
+            return null;
+        }
+
         using var identity = FileSystemIdentity.IfControlledBy(user, path);
         try
         {
             return new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+        }
+        catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException && new FileInfo(path).LinkTarget is null)
+        {
+            // It was deleted since the test above. A link without a target remains an error.
+            return null;
         }
         catch (UnauthorizedAccessException) when (user is not null)
         {

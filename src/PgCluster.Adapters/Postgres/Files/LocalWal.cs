@@ -1,3 +1,5 @@
+using PgCluster.Adapters.Process;
+
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>The WAL of a stopped server.</summary>
@@ -146,6 +148,6 @@ internal sealed class LocalWal
     internal static TimelineHistory ReadHistory(string walDirectory, int timeline)
     {
         var file = Path.Combine(walDirectory, TimelineHistory.FileName(timeline));
-        return File.Exists(file) ? TimelineHistory.Parse(timeline, File.ReadAllText(file)) : new TimelineHistory(timeline, []);
+        return TimelineHistory.Parse(timeline, DurableFile.ReadOrEmpty(file));
     }
 }
