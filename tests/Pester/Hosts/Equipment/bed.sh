@@ -28,7 +28,10 @@ mkdir -m 700 "$BED/desk"
 mount --bind "$BED/hosts" /etc/hosts
 
 ssh-keygen -q -t ed25519 -N '' -f "$BED/key"
+
+# The default key exchange takes a tenth of a second of processor time, and a scenario logs in hundreds of times.
 cat >"$BED/ssh_config" <<END
+KexAlgorithms curve25519-sha256
 IdentityFile $BED/key
 UserKnownHostsFile $BED/known_hosts
 StrictHostKeyChecking accept-new
