@@ -158,7 +158,7 @@ Describe 'The live view' -Tag Cluster -Skip:$noTerminal {
         foreach ($end in 'q', 'C-c') {
             Send-Line $_
             Wait-Screen "(?s)primary $primary.*failover candidate"
-            foreach ($key in @{ c = 'Passed +\w+'; h = '── history'; f = "$primary → pg" }.GetEnumerator()) {
+            foreach ($key in @{ c = '── checks.*(Passed|Warning) +\w+'; h = '── history'; f = "$primary → pg" }.GetEnumerator()) {
                 Invoke-Tmux send-keys $key.Name
                 Wait-Screen "(?s)^(?!.*loading…).*$($key.Value)"
             }

@@ -193,8 +193,10 @@ Describe 'The runbook' -Tag Cluster {
         $arguments =
             -split ((Get-Content "$examples/pgcluster-report.service") -like 'ExecStart=*' -replace '^\S+' -replace '%h', $TestDrive)[0]
         $null = Invoke-Pwsh @arguments -Cluster 'pipe*'
-        $LASTEXITCODE | Should -Be 0
-        (Import-Csv "$TestDrive/pgcluster-reports/health.csv").Cluster | Sort-Object -Unique | Should -Be $a, $b
+        $rows = Import-Csv "$TestDrive/pgcluster-reports/health.csv"
+        $failed = $rows.Where{ $_.Status -eq 'Failed' }.ForEach{ "$($_.Cluster) $($_.Name): $($_.Evidence)" }
+        $LASTEXITCODE | Should -Be 0 -Because "no check may fail: $failed"
+        $rows.Cluster | Sort-Object -Unique | Should -Be $a, $b
 
         Set-Content "$TestDrive/pgcluster/pipe-broken.toml" '['
         $null = Invoke-Pwsh @arguments -Cluster 'pipe*'
