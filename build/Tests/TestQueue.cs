@@ -9,7 +9,7 @@ static class TestQueue
     const int Slots = 2;
 
     /// <param name="agent">The compilation of the agent, which occupies one slot.</param>
-    /// <param name="hasSpareSlot">True if the jobs wait so much that a third fits, unless the compiler or a job on hosts runs.</param>
+    /// <param name="hasSpareSlot">True if the jobs wait so much that a third fits, unless the compiler or a heavy job runs.</param>
     public static async Task RunAsync(IEnumerable<TestJob> jobs, Task agent, bool hasSpareSlot, Func<TestJob, Task> run)
     {
         var waiting = jobs.OrderBy(job => job.IsAlone).ToList();
@@ -51,7 +51,7 @@ static class TestQueue
             }
 
             var neighbors = running.Select(one => one.Job).Where(other => other?.IsBackground != true).ToList();
-            var areAllLight = !job.IsOnHosts && neighbors.TrueForAll(other => other is { IsOnHosts: false });
+            var areAllLight = !job.IsHeavy && neighbors.TrueForAll(other => other is { IsHeavy: false });
             var slots = hasSpareSlot && areAllLight ? Slots + 1 : Slots;
             return neighbors.Count < slots && neighbors.TrueForAll(other => MayOverlap(job, other));
         }

@@ -125,9 +125,9 @@ public sealed class TestRunnerTests
     }
 
     [Fact]
-    public async Task The_queue_starts_a_third_job_only_when_none_is_on_hosts()
+    public async Task The_queue_starts_a_third_job_only_when_none_runs_Pester()
     {
-        TestJob[] jobs = [Job("a"), Job("b"), Job("c"), Job("d"), OnHosts("H"), OnHosts("I")];
+        TestJob[] jobs = [Job("a"), Job("b"), Job("c"), Job("d"), OnHosts("H"), Job("P") with { Directory = "tests/Pester/Tour" }];
         var ends = jobs.ToDictionary(job => job.Name, _ => new TaskCompletionSource());
         var starts = System.Threading.Channels.Channel.CreateUnbounded<string>();
         var queue = TestQueue.RunAsync(jobs, Task.CompletedTask, hasSpareSlot: true, job =>
@@ -138,10 +138,10 @@ public sealed class TestRunnerTests
 
         await ExpectAsync("H after 0");
         await ExpectAsync("a after 0", "H");
-        await ExpectAsync("I after 1", "I");
-        await ExpectAsync("b after 2");
-        await ExpectAsync("c after 2", "a");
-        await ExpectAsync("d after 3", "b", "c", "d");
+        await ExpectAsync("b after 1");
+        await ExpectAsync("c after 1", "a");
+        await ExpectAsync("d after 2", "b", "c");
+        await ExpectAsync("P after 4", "d", "P");
         await queue;
 
         async Task ExpectAsync(string start, params string[] thenEnding)
