@@ -20,7 +20,7 @@ sealed class TestRun(Repository repository, string? pwsh, TestSelection selectio
             await _equipment.PrepareAsync(pending, keepsLogs: pending.Count < jobs.Count, cancellationToken);
             var agent = _equipment.AddAgentAsync(pending, cancellationToken);
 
-            // The jobs of --all wait for leases and timeouts for a third of their time. Quick and soak tests keep their servers busy.
+            // Two integration jobs of --all leave a quarter of the processor idle, because they wait for leases and timeouts.
             await TestQueue.RunAsync(pending, agent, hasSpareSlot: selection.Depth == TestDepth.All, async job =>
             {
                 if (!IsLate)
