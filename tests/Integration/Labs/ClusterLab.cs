@@ -61,6 +61,8 @@ public class ClusterLab : IAsyncLifetime
 
     internal ClusterConfig Config => Loaded.Config;
 
+    internal ClusterPorts Ports { get; } = new();
+
     /// <summary>The owner of the cluster's processes and files; null for the current user.</summary>
     internal static OsAccount? Account { get; } = OsAccount.IsRoot ? OsAccount.Find("postgres") : null;
 
@@ -85,6 +87,7 @@ public class ClusterLab : IAsyncLifetime
             ReadyTimeout = TimeSpan.FromMinutes(4)
         };
         Info = await _manager.CreateAsync(options, null, CancellationToken.None);
+        await Ports.KeepAsync(PlaygroundState.TryRead(Info.Path)!.Ports);
         Cluster = ClusterConnection.Open(Info.ConfigFile);
         Loaded = ClusterConfiguration.Load(Info.ConfigFile, null);
         Store = new EtcdStore(StoreOptions.From(Config), TimeProvider.System, NullLogger<EtcdStore>.Instance);
@@ -120,6 +123,7 @@ public class ClusterLab : IAsyncLifetime
         Peers.Dispose();
         TestResults.KeepLogs(Info.Path, $"{TestContext.Current.TestClass?.TestClassSimpleName ?? GetType().Name}-{Guid.NewGuid():N}");
         await _manager.RemoveAsync(_name, null, CancellationToken.None);
+        Ports.Dispose();
     }
 
     /// <summary>Replaces the cluster with a new one that has the same settings.</summary>

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Cluster;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Features.Settings;
@@ -142,14 +141,13 @@ public sealed class MembersTests(MembersLab lab)
 
     private AddNodeRequest Request(string name)
     {
-        using var ports = new LoopbackPorts();
         return new AddNodeRequest
         {
             Name = name,
             Host = "127.0.0.1",
-            Port = ports.Take(),
-            Agent = $"127.0.0.1:{ports.Take()}",
-            Http = $"127.0.0.1:{ports.Take()}",
+            Port = lab.Ports.Take(),
+            Agent = $"127.0.0.1:{lab.Ports.Take()}",
+            Http = $"127.0.0.1:{lab.Ports.Take()}",
             DataDirectory = Path.Combine(lab.Info.Path, name, "data"),
             FailureDomain = "zone4",
             Weight = 3,

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Npgsql;
-using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Daemons.Upgrade;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Membership;
@@ -47,16 +46,11 @@ public sealed class PinnedOperationsTests
         }
 
         await lab.StartAgentOfAsync("pg04");
-        string[] addresses;
-        using (var ports = new LoopbackPorts())
-        {
-            addresses =
-            [
-                "--host", "127.0.0.1", "--port", $"{ports.Take()}", "--agent", $"127.0.0.1:{ports.Take()}", "--http",
-                $"127.0.0.1:{ports.Take()}"
-            ];
-        }
-
+        string[] addresses =
+        [
+            "--host", "127.0.0.1", "--port", $"{lab.Ports.Take()}", "--agent", $"127.0.0.1:{lab.Ports.Take()}", "--http",
+            $"127.0.0.1:{lab.Ports.Take()}"
+        ];
         await RecordAsync("node add pg04", [.. addresses, "--data-directory", Path.Combine(lab.Info.Path, "pg04", "data")]);
         await RecordAsync("node remove pg04 --stop-server --yes");
         await lab.KillAsync("agent-pg04");

@@ -22,6 +22,7 @@ public abstract class PatroniSite : IAsyncDisposable, IPlaygroundLauncher
     private readonly PlaygroundManager _manager;
     private readonly ConcurrentDictionary<string, ProcessIdentity> _processes = [];
     private readonly Dictionary<string, int> _restPorts = [];
+    private readonly ClusterPorts _ports = new();
     private PlaygroundRun _run = null!;
     private (string Program, IReadOnlyList<string> Arguments) _agent;
 
@@ -54,6 +55,7 @@ public abstract class PatroniSite : IAsyncDisposable, IPlaygroundLauncher
     {
         Info = await _manager.CreateAsync(
             new() { Name = _name, Synchronous = false, ReadyTimeout = TimeSpan.FromMinutes(3) }, null, CancellationToken.None);
+        await _ports.KeepAsync(State.Ports);
         await StartProxyAsync(PatroniFile);
         Cluster = ClusterConnection.Open(PatroniFile);
     }
@@ -70,6 +72,8 @@ public abstract class PatroniSite : IAsyncDisposable, IPlaygroundLauncher
         {
             await _manager.RemoveAsync(_name, null, CancellationToken.None);
         }
+
+        _ports.Dispose();
     }
 
     public string UrlOf(string node) => PlaygroundFiles.Url(IsProduction, PlaygroundFiles.Host, _restPorts[node]);
@@ -133,12 +137,9 @@ public abstract class PatroniSite : IAsyncDisposable, IPlaygroundLauncher
     {
         _run = run;
         _agent = await AgentProgram.PrepareAsync(TestAgent.Path, run.Home.Account, Paths.Of("agent"), run.Time, cancellationToken);
-        using (var ports = new LoopbackPorts())
+        foreach (var node in Nodes)
         {
-            foreach (var node in Nodes)
-            {
-                _restPorts[node] = ports.Take(State.Ports.ToHashSet());
-            }
+            _restPorts[node] = _ports.Take();
         }
 
         PlaygroundAccess.WriteCertificates(State, Paths, run.Time, run.Write);

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using PgCluster.Adapters.Process;
+using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Playground;
 
@@ -44,5 +45,25 @@ public sealed class LoopbackPortsTests
 
         Assert.Equal(used, ports.Take(excluded));
         Assert.Throws<PgClusterException>(() => ports.Take(excluded));
+    }
+
+    [Fact]
+    public async Task The_port_of_a_stopped_server_is_skipped_while_its_lab_exists()
+    {
+        int port;
+        using (var creation = new LoopbackPorts())
+        {
+            port = creation.Take();
+        }
+
+        var excluded = Enumerable.Range(20_000, 45_000).Where(other => other != port).ToHashSet();
+        using var ports = new LoopbackPorts();
+        using (var lab = new ClusterPorts())
+        {
+            await lab.KeepAsync([port]);
+            Assert.Throws<PgClusterException>(() => ports.Take(excluded));
+        }
+
+        Assert.Equal(port, ports.Take(excluded));
     }
 }

@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Integration.Labs;
 
@@ -49,14 +48,13 @@ public sealed class GrowingLab : ClusterLab
         var name = Enumerable.Range(1, 9).Select(i => $"pg0{i}").First(n => !members.Contains(n));
         if (!_nodes.TryGetValue(name, out var node) && (node = Config.Nodes.FirstOrDefault(n => n.Name == name)) is null)
         {
-            using var ports = new LoopbackPorts();
             node = new NodeConfig
             {
                 Name = name,
                 Host = "127.0.0.1",
-                Port = ports.Take(),
-                Agent = new HostPort("127.0.0.1", ports.Take()),
-                Http = new HostPort("127.0.0.1", ports.Take()),
+                Port = Ports.Take(),
+                Agent = new HostPort("127.0.0.1", Ports.Take()),
+                Http = new HostPort("127.0.0.1", Ports.Take()),
                 DataDirectory = Path.Combine(Info.Path, name, "data"),
             };
             await StartAgentOfAsync(name);
