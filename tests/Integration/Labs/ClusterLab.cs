@@ -87,11 +87,11 @@ public class ClusterLab : IAsyncLifetime
             ReadyTimeout = TimeSpan.FromMinutes(4)
         };
         Info = await _manager.CreateAsync(options, null, CancellationToken.None);
-        await Ports.KeepAsync(PlaygroundState.TryRead(Info.Path)!.Ports);
         Cluster = ClusterConnection.Open(Info.ConfigFile);
         Loaded = ClusterConfiguration.Load(Info.ConfigFile, null);
         Store = new EtcdStore(StoreOptions.From(Config), TimeProvider.System, NullLogger<EtcdStore>.Instance);
         Peers = new GrpcClusterPeers(Config, TimeProvider.System);
+        await Ports.KeepAsync(PlaygroundState.TryRead(Info.Path)!.Ports);
 
         // Records the command line and the environment of each daemon and of etcd, so that a test can start them again.
         foreach (var process in Info.Processes.Where(p => p.Name.Split('-')[0] is "agent" or "proxy" || p.Name == EtcdName))
