@@ -123,9 +123,17 @@ public sealed class ClientCheckTests(ClientLab lab) : IClassFixture<ClientLab>
 
         await lab.RunInAppAsync("ALTER ROLE web PASSWORD 'y'");
 
-        var failed = await lab.UntilAsync(ClientCheckup.Errors, CheckStatus.Failed);
-        Assert.Matches("role web in database app are failing at pooler pg03 .*authentication failed", failed.Evidence);
-        await lab.RunInAppAsync("ALTER ROLE web PASSWORD 'x'");
+        try
+        {
+            // The server refuses the pooler's own logins too, and may report that first.
+            var failed = await lab.UntilAsync(ClientCheckup.Errors, CheckStatus.Failed, "authentication failed$");
+            Assert.Contains("role web in database app are failing at pooler pg03 ", failed.Evidence, StringComparison.Ordinal);
+        }
+        finally
+        {
+            await lab.RunInAppAsync("ALTER ROLE web PASSWORD 'x'");
+        }
+
         await lab.UntilServedAsync();
     }
 

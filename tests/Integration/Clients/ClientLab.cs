@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Npgsql;
 using PgCluster.Engine.Features.Clients;
 using PgCluster.Tests.Integration.Fixtures;
@@ -51,26 +52,31 @@ public sealed class ClientLab : LoginLab
     internal Task<IReadOnlyList<PreflightCheck>> CheckClientsAsync() =>
         Cluster.CheckSelectedAsync([ClientCheckup.Probe, ClientCheckup.Errors], null, Token);
 
-    /// <summary>Waits until a check of that name has the status, and returns the first.</summary>
-    internal async Task<PreflightCheck> UntilAsync(string name, CheckStatus status)
+    /// <summary>
+    /// Waits until a check of that name has the status, and evidence that matches the pattern. One outage can fail a check at a server and
+    /// at a pooler, in either order.
+    /// </summary>
+    internal async Task<PreflightCheck> UntilAsync(string name, CheckStatus status, string pattern = "")
     {
         IReadOnlyList<PreflightCheck> checks = [];
         try
         {
-            await Poll.UntilAsync($"{name} is {status}", HasStatusAsync, Detection);
+            await Poll.UntilAsync($"{name} is {status} /{pattern}/", IsReportedAsync, Detection);
         }
         catch (TimeoutException e)
         {
             throw new TimeoutException($"{e.Message} Last seen: {string.Join("; ", checks)}", e);
         }
 
-        return checks.First(check => check.Name == name && check.Status == status);
+        return checks.First(IsExpected);
 
-        async Task<bool> HasStatusAsync()
+        async Task<bool> IsReportedAsync()
         {
             checks = await CheckClientsAsync();
-            return checks.Any(check => check.Name == name && check.Status == status);
+            return checks.Any(IsExpected);
         }
+
+        bool IsExpected(PreflightCheck check) => check.Name == name && check.Status == status && Regex.IsMatch(check.Evidence, pattern);
     }
 
     internal async Task UntilServedAsync()
