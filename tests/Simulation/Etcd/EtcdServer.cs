@@ -15,6 +15,9 @@ internal sealed class EtcdServer
 
     public event Action? Restored;
 
+    /// <summary>Raised when a client has read a single key.</summary>
+    public event Action<string>? KeyRead;
+
     public SimulatedProcess Process { get; private set; }
 
     public Host Host => Process.Host;
@@ -30,6 +33,13 @@ internal sealed class EtcdServer
     public static string KeyOf(StoreEvent change) => change is StoreEvent.Put put ? put.Entry.Key : ((StoreEvent.Delete)change).Key;
 
     public StoreEntry? Get(string key) => _keys.GetValueOrDefault(key)?.Entry;
+
+    public StoreEntry? GetForClient(string key)
+    {
+        var entry = Get(key);
+        KeyRead?.Invoke(key);
+        return entry;
+    }
 
     public List<StoreEntry> List(string prefix)
     {

@@ -15,7 +15,7 @@ internal sealed class SimulatedStore(SimulatedProcess process, EtcdServer server
     public long LastLeaderRevision { get; private set; }
 
     public Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken) =>
-        ReadAsync(() => server.Get(key), cancellationToken);
+        ReadAsync(() => server.GetForClient(key), cancellationToken);
 
     public Task<StoreRange> ListAsync(string prefix, CancellationToken cancellationToken) =>
         ReadAsync(() => new StoreRange(server.List(prefix), server.Revision), cancellationToken);

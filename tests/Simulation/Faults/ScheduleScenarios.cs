@@ -3,7 +3,7 @@ using PgCluster.Tests.Simulation.Cluster;
 
 namespace PgCluster.Tests.Simulation.Faults;
 
-/// <summary>Scenarios in which a scheduled restart of a standby must run exactly once, although a request to etcd fails.</summary>
+/// <summary>Scenarios in which a scheduled restart of a standby must run once, although a request to etcd fails.</summary>
 internal static class ScheduleScenarios
 {
     private const string Id = "scheduled-restart";
@@ -13,6 +13,7 @@ internal static class ScheduleScenarios
     [
         new(ClusterSetup.Shipped(), new("start-of-a-scheduled-operation-is-not-confirmed", LoseConfirmationAsync)),
         new(ClusterSetup.Shipped(), new("finished-scheduled-operation-stays-in-etcd", KeepFinishedAsync)),
+        new(ClusterSetup.Shipped(), new("another-agent-starts-a-scheduled-operation", LoseRaceAsync)),
     ];
 
     /// <summary>etcd marks the operation as started, but its response does not reach the leader.</summary>
@@ -50,23 +51,61 @@ internal static class ScheduleScenarios
         return RequireOneRestartAsync(scene);
     }
 
+    /// <summary>
+    /// Another agent marks the operation while the leader plans it. A former leader of 0.4.0 can do that, because its mark does not depend
+    /// on the leader key.
+    /// </summary>
+    private static async Task LoseRaceAsync(Scene scene)
+    {
+        var etcd = scene.Cluster.Etcd;
+        var standby = scene.Cluster["pg2"].Server;
+        var original = standby.Postmaster;
+        var restart = ScheduleRestart(scene);
+        var isMarked = false;
+        etcd.KeyRead += key =>
+        {
+            if (key == Key && !isMarked)
+            {
+                isMarked = true;
+                etcd.Commit([], [Schedule.Put(restart with { IsStarted = true })]);
+            }
+        };
+
+        await scene.WaitAsync(Seconds(30), Seconds(31));
+        if (!isMarked)
+        {
+            scene.World.Fail("the leader has not read the scheduled restart");
+        }
+
+        if (standby.Postmaster != original)
+        {
+            scene.World.Fail("the leader has run a restart that another agent had started");
+        }
+    }
+
     private static StoreEntry? FindMarked(Scene scene) =>
         Schedule.From(scene.Cluster.Etcd.List(Key)) is [({ IsStarted: true }, var entry)] ? entry : null;
+
+    private static ScheduledOperation ScheduleRestart(Scene scene)
+    {
+        var restart = new ScheduledOperation
+        {
+            Cluster = scene.Cluster.Config.Name,
+            Id = Id,
+            Kind = OperationKinds.Restart,
+            At = scene.World.Outside.Clock.GetUtcNow() + Seconds(1),
+            Nodes = ["pg2"],
+        };
+        scene.Cluster.Etcd.Commit([], [Schedule.Put(restart)]);
+        return restart;
+    }
 
     private static async Task RequireOneRestartAsync(Scene scene)
     {
         var cluster = scene.Cluster;
         var standby = cluster["pg2"].Server;
         var original = standby.Postmaster;
-        var restart = new ScheduledOperation
-        {
-            Cluster = cluster.Config.Name,
-            Id = Id,
-            Kind = OperationKinds.Restart,
-            At = scene.World.Outside.Clock.GetUtcNow() + Seconds(1),
-            Nodes = ["pg2"],
-        };
-        cluster.Etcd.Commit([], [Schedule.Put(restart)]);
+        ScheduleRestart(scene);
 
         var isReported = await scene.World.UntilAsync(() => cluster.Etcd.Get(StoreKeys.History + Id) is not null, Seconds(60));
         var restarted = standby.Postmaster;

@@ -28,6 +28,14 @@ internal static class Schedule
     public static StoreOperation.Put Put(ScheduledOperation operation) =>
         new(StoreKeys.Scheduled + operation.Id, JsonSerializer.Serialize(operation, EngineJson.Default.ScheduledOperation));
 
+    /// <summary>Marks an operation as started. The value has a unique id, by which its writer can recognize it.</summary>
+    public static StoreOperation.Put CreateMark(ScheduledOperation operation)
+    {
+        var value = JsonSerializer.SerializeToNode(operation with { IsStarted = true }, EngineJson.Default.ScheduledOperation)!;
+        value["start_id"] = Guid.NewGuid().ToString("n");
+        return new(StoreKeys.Scheduled + operation.Id, value.ToJsonString());
+    }
+
     /// <summary>The operation that carries a scheduled one out.</summary>
     public static ClusterOperation Create(ClusterScope cluster, ScheduledOperation due) => due.Kind switch
     {

@@ -17,9 +17,9 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
     // The last failed attempt to start each operation, by its id.
     private readonly Dictionary<string, (string Error, long At)> _failures = [];
 
-    // The operations, by id, that this loop has tried to mark as started and has not run, with the leader key on which the mark depended.
-    // etcd may have applied a mark without confirming it.
-    private readonly Dictionary<string, StoreCondition> _unconfirmedMarks = [];
+    // The marks that this loop has sent for operations that it has not run, by the operation's id. etcd may have applied one without
+    // confirming it. No other agent writes the same value.
+    private readonly Dictionary<string, StoreOperation.Put> _unconfirmedMarks = [];
     private volatile IReadOnlyList<(ScheduledOperation Operation, StoreEntry Entry)> _scheduled = [];
 
     private IClusterStore Store => cluster.Store;
@@ -76,9 +76,8 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
             return;
         }
 
-        // While the leader key is unchanged, no other agent can have marked the operation.
-        var holding = state.Unchanged(StoreKeys.Leader);
-        if (_unconfirmedMarks.GetValueOrDefault(due.Id) == holding)
+        var ownMark = _unconfirmedMarks.GetValueOrDefault(due.Id);
+        if (entry.Value == ownMark?.Value)
         {
             due = due with { IsStarted = false };
         }
@@ -136,9 +135,10 @@ internal sealed partial class ScheduleLoop(ClusterScope cluster, string self, Op
 
         // Mark the operation as started before it runs, so that no agent runs it twice. The transaction fails if it was cancelled or
         // started meanwhile, or if the leader has changed.
-        _unconfirmedMarks[due.Id] = holding;
+        ownMark ??= Schedule.CreateMark(due);
+        _unconfirmedMarks[due.Id] = ownMark;
         var started = await Store.CommitAsync(
-            [holding, StoreCondition.Unchanged(entry.Key, entry)], [Schedule.Put(due with { IsStarted = true })], cancellationToken);
+            [state.Unchanged(StoreKeys.Leader), StoreCondition.Unchanged(entry.Key, entry)], [ownMark], cancellationToken);
         if (!started.Succeeded)
         {
             return;
