@@ -106,7 +106,7 @@ public sealed class ClientCheckTests(ClientLab lab) : IClassFixture<ClientLab>
         await using var writers = lab.Start("pg02", ClientLab.Insert);
         await using (lab.Start("pg02", "SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY"))
         {
-            var failed = await lab.UntilAsync(ClientCheckup.Errors, CheckStatus.Failed);
+            var failed = await lab.UntilAsync(ClientCheckup.Errors, CheckStatus.Failed, "25006");
             Assert.EndsWith("25006 read_only_sql_transaction", failed.Evidence, StringComparison.Ordinal);
         }
 
