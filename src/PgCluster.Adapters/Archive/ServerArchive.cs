@@ -242,8 +242,8 @@ internal sealed class ServerArchive(
             return;
         }
 
-        var segment = missing.Unverified.Dequeue();
-        if (command.Length == 0 || !await ArchivedCopy.IsOwnSegmentAsync(server, segment, command, cancellationToken))
+        using var check = new ArchivedSegmentCheck(server, command);
+        if (command.Length == 0 || !await check.IsReplayableAsync(missing.Unverified.Dequeue(), cancellationToken))
         {
             return;
         }

@@ -13,10 +13,7 @@ internal sealed record SegmentHeader(int Timeline, ulong Number, ulong SystemIde
     private const int HeaderBytes = 40;
 
     /// <summary>Null for a file that is missing, or that is not the segment of its name, such as a recycled one.</summary>
-    internal static SegmentHeader? Read(string file) => ReadCopy(file, Path.GetFileName(file));
-
-    /// <summary>Like <see cref="Read"/>, for a file that does not have the name of its segment.</summary>
-    internal static SegmentHeader? ReadCopy(string file, string segment)
+    internal static SegmentHeader? Read(string file)
     {
         Span<byte> header = stackalloc byte[HeaderBytes];
         try
@@ -30,7 +27,7 @@ internal sealed record SegmentHeader(int Timeline, ulong Number, ulong SystemIde
             }
 
             var address = BinaryPrimitives.ReadUInt64LittleEndian(header[PageAddressAt..]);
-            if (WalSegment.Parse(segment, (ulong)size) is not { } named || named.Number * (ulong)size != address)
+            if (WalSegment.Parse(Path.GetFileName(file), (ulong)size) is not { } named || named.Number * (ulong)size != address)
             {
                 return null;
             }

@@ -160,36 +160,24 @@ public sealed class WalArchiveTests : IAsyncDisposable
     [InlineData("deleted", true)]
     [InlineData("another segment", true)]
     [InlineData("of another cluster", true)]
+    [InlineData("padded", true)]
+    [InlineData("diverged", true)]
     public async Task A_gap_is_withdrawn_only_if_the_archive_has_all_of_its_segments(string lastCopy, bool remains)
     {
         await StartAsync("on");
         await LearnAsync();
-        string[] lacking = [await SwitchAsync("pg01"), await SwitchAsync("pg01")];
+
+        // The first segment ends inside a record, and the others with a switch.
+        var crossed = await _lab.QueryAsync("pg01", "SELECT pg_walfile_name(pg_logical_emit_message(true, 'small', ''))");
+        await _lab.QueryAsync(
+            "pg01", "SELECT pg_logical_emit_message(true, 'large', repeat('x', pg_size_bytes(current_setting('wal_segment_size'))::int))");
+        string[] lacking = [crossed!, await SwitchAsync("pg01"), await SwitchAsync("pg01")];
         await UntilArchivedAsync("pg01");
         await _lab.QueryAsync("pg01", "CREATE TABLE next_segment ()");
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM pg_class");
         await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
         Array.ForEach(lacking, name => File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal", name)));
-        var last = Path.Combine(Archive.Directory, lacking[^1]);
-        switch (lastCopy)
-        {
-            case "cut short":
-                await File.WriteAllBytesAsync(last, (await File.ReadAllBytesAsync(last, Token))[..8192], Token);
-                break;
-            case "deleted":
-                File.Delete(last);
-                break;
-            case "another segment":
-                var first = await File.ReadAllBytesAsync(Path.Combine(Archive.Directory, lacking[0]), Token);
-                await File.WriteAllBytesAsync(last, first, Token);
-                break;
-            case "of another cluster":
-                const int SystemIdentifierAt = 24;
-                var bytes = await File.ReadAllBytesAsync(last, Token);
-                bytes[SystemIdentifierAt] ^= 1;
-                await File.WriteAllBytesAsync(last, bytes, Token);
-                break;
-        }
+        SegmentDamage.Apply(lastCopy, Path.Combine(Archive.Directory, lacking[^1]), Path.Combine(Archive.Directory, lacking[0]));
 
         await FailOverAsync();
         await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
@@ -197,9 +185,13 @@ public sealed class WalArchiveTests : IAsyncDisposable
 
         // Each call looks for one segment.
         await _lab["pg02"].Archive.ResumeRestoreCommandAsync(TimeSpan.Zero, Token);
-        await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
-        await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
+        for (var call = 0; call < lacking.Length; call++)
+        {
+            await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
+        }
+
         Assert.Equal(remains, await ReadGapAsync() is not null);
+        Assert.Empty(Directory.GetFileSystemEntries(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal"), "pgsql_tmp*"));
 
         async Task<string?> ReadGapAsync() => (await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap;
     }
