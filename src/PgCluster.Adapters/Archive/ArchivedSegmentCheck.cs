@@ -4,41 +4,43 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Archive;
 
-/// <summary>Tells whether a recovery could replay an archived segment that a primary no longer has.</summary>
+/// <summary>Tells whether the archive has all records of a segment that a primary no longer has.</summary>
 /// <remarks>
 /// The size and the header of a file do not prove that. A restore_command may return the padded .partial file of pg_receivewal, or the
 /// segment of a server that diverged under the same timeline number. The check therefore follows the records into the next segment.
+/// Records are linked only by position, so a diverged segment still passes if its last record begins where the real one does.
 /// </remarks>
 internal sealed class ArchivedSegmentCheck(ServerInstance server, string restoreCommand) : IDisposable
 {
     private readonly RestoreProgram _program = new(server, restoreCommand, ArchivedCopy.CommandTimeout);
-
-    // Backups and rewinds skip names with this prefix.
-    private readonly string _scratch = server.InData("pg_wal/pgsql_tmp.pgcluster-segments");
+    private readonly string _scratch = Directory.CreateTempSubdirectory("pgcluster-segments-").FullName;
 
     private string Wal => server.InData("pg_wal");
 
-    /// <summary>False also when the command fails or times out, and when one record extends beyond the next segment.</summary>
-    public async Task<bool> IsReplayableAsync(string segment, CancellationToken cancellationToken)
+    /// <summary>False also when the command fails or times out, and when a record extends beyond a neighboring segment.</summary>
+    public async Task<bool> IsCompleteAsync(string segment, CancellationToken cancellationToken)
     {
         try
         {
-            DeleteScratch();
-            PrivateDirectory.Create(_scratch, server.Owner);
+            server.Owner?.Own(_scratch);
             var control = await server.ReadControlAsync(cancellationToken);
             if (await RestoreAsync(segment, cancellationToken) is not { } header || header.SystemIdentifier != control.SystemIdentifier)
             {
                 return false;
             }
 
+            // Records can cross both ends of the segment. The reader fails if it needs a neighbor that is missing.
             var history = ReadHistory(control);
-            var next = history.SegmentName(header.Number + 1, (ulong)header.SegmentBytes);
-            if (!TryLinkOwn(next) && await RestoreAsync(next, cancellationToken) is null)
+            foreach (var number in new[] { header.Number - 1, header.Number + 1 })
             {
-                return false;
+                var neighbor = history.SegmentName(number, (ulong)header.SegmentBytes);
+                if (!TryLinkOwn(neighbor))
+                {
+                    await RestoreAsync(neighbor, cancellationToken);
+                }
             }
 
-            return LeadsIntoNext(header, history, cancellationToken);
+            return HasAllRecords(header, history, cancellationToken);
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
         {
@@ -49,7 +51,8 @@ internal sealed class ArchivedSegmentCheck(ServerInstance server, string restore
     public void Dispose()
     {
         _program.Dispose();
-        DeleteScratch();
+        using var rights = FileSystemIdentity.At(Path.Combine(_scratch, "segment"), server.Owner);
+        Directory.Delete(_scratch, recursive: true);
     }
 
     /// <summary>Null if the archive lacks the segment, or returns another file.</summary>
@@ -69,12 +72,13 @@ internal sealed class ArchivedSegmentCheck(ServerInstance server, string restore
     private bool TryLinkOwn(string segment)
     {
         using var rights = FileSystemIdentity.Of(server.Owner);
-        if (!File.Exists(Path.Combine(Wal, segment)))
+        var own = Path.GetFullPath(Path.Combine(Wal, segment));
+        if (!File.Exists(own))
         {
             return false;
         }
 
-        File.CreateSymbolicLink(Path.Combine(_scratch, segment), Path.Combine("..", segment));
+        File.CreateSymbolicLink(Path.Combine(_scratch, segment), own);
         return true;
     }
 
@@ -84,20 +88,17 @@ internal sealed class ArchivedSegmentCheck(ServerInstance server, string restore
         return LocalWal.ReadHistory(Wal, LocalWal.NewestTimeline(server.Options.DataDirectory, control.Timeline));
     }
 
-    private bool LeadsIntoNext(SegmentHeader header, TimelineHistory history, CancellationToken cancellationToken)
+    private bool HasAllRecords(SegmentHeader header, TimelineHistory history, CancellationToken cancellationToken)
     {
         using var rights = FileSystemIdentity.Of(server.Owner);
         using var reader = new WalReader(_scratch, history, header.SegmentBytes, header.PageBytes) { Cancellation = cancellationToken };
-        var segmentEnd = new Lsn((header.Number + 1) * (ulong)header.SegmentBytes);
-        return reader.FindFirstRecord(header.Number) is { } first && reader.FindEnd(first) > segmentEnd;
-    }
-
-    private void DeleteScratch()
-    {
-        using var rights = FileSystemIdentity.Of(server.Owner);
-        if (Directory.Exists(_scratch))
+        if (reader.FindFirstRecord(header.Number) is not { } position || reader.Read(position) is not { } first)
         {
-            Directory.Delete(_scratch, recursive: true);
+            return false;
         }
+
+        var begin = header.Number * (ulong)header.SegmentBytes;
+        var continuesRecord = first.Begin.Value > begin + SegmentHeader.HeaderBytes;
+        return reader.FindEnd(continuesRecord ? first.Previous : first.Begin) > new Lsn(begin + (ulong)header.SegmentBytes);
     }
 }

@@ -242,8 +242,13 @@ internal sealed class ServerArchive(
             return;
         }
 
+        if (command.Length == 0)
+        {
+            return;
+        }
+
         using var check = new ArchivedSegmentCheck(server, command);
-        if (command.Length == 0 || !await check.IsReplayableAsync(missing.Unverified.Dequeue(), cancellationToken))
+        if (!await check.IsCompleteAsync(missing.Unverified.Dequeue(), cancellationToken))
         {
             return;
         }

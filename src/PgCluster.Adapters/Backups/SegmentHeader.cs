@@ -10,7 +10,7 @@ internal sealed record SegmentHeader(int Timeline, ulong Number, ulong SystemIde
     private const int SystemIdentifierAt = 24;
     private const int SegmentBytesAt = 32;
     private const int PageBytesAt = 36;
-    private const int HeaderBytes = 40;
+    internal const int HeaderBytes = 40;
 
     /// <summary>Null for a file that is missing, or that is not the segment of its name, such as a recycled one.</summary>
     internal static SegmentHeader? Read(string file)
@@ -34,6 +34,11 @@ internal sealed record SegmentHeader(int Timeline, ulong Number, ulong SystemIde
 
             var systemIdentifier = BinaryPrimitives.ReadUInt64LittleEndian(header[SystemIdentifierAt..]);
             var pageBytes = BinaryPrimitives.ReadInt32LittleEndian(header[PageBytesAt..]);
+            if (pageBytes is < 1024 or > 65536)
+            {
+                return null;
+            }
+
             return new SegmentHeader(named.Timeline, named.Number, systemIdentifier, size, pageBytes);
         }
         catch (FileNotFoundException)

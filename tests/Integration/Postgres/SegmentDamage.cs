@@ -7,6 +7,7 @@ namespace PgCluster.Tests.Integration.Postgres;
 internal static class SegmentDamage
 {
     private const int SystemIdentifierAt = 24;
+    private const int PageBytesAt = 36;
     private const int FirstRecordAt = 40;
     private const int RecordHeaderBytes = 24;
 
@@ -29,6 +30,9 @@ internal static class SegmentDamage
                 break;
             case "of another cluster":
                 bytes[SystemIdentifierAt] ^= 1;
+                break;
+            case "without a page size":
+                bytes.AsSpan(PageBytesAt, sizeof(int)).Clear();
                 break;
             case "padded":
                 // The .partial file of a pg_receivewal that has missed the last record.

@@ -162,38 +162,39 @@ public sealed class WalArchiveTests : IAsyncDisposable
     [InlineData("of another cluster", true)]
     [InlineData("padded", true)]
     [InlineData("diverged", true)]
+    [InlineData("without a page size", true)]
     public async Task A_gap_is_withdrawn_only_if_the_archive_has_all_of_its_segments(string lastCopy, bool remains)
     {
         await StartAsync("on");
         await LearnAsync();
-
-        // The first segment ends inside a record, and the others with a switch.
-        var crossed = await _lab.QueryAsync("pg01", "SELECT pg_walfile_name(pg_logical_emit_message(true, 'small', ''))");
-        await _lab.QueryAsync(
-            "pg01", "SELECT pg_logical_emit_message(true, 'large', repeat('x', pg_size_bytes(current_setting('wal_segment_size'))::int))");
-        string[] lacking = [crossed!, await SwitchAsync("pg01"), await SwitchAsync("pg01")];
-        await UntilArchivedAsync("pg01");
-        await _lab.QueryAsync("pg01", "CREATE TABLE next_segment ()");
-        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM pg_class");
-        await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
-        Array.ForEach(lacking, name => File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal", name)));
+        string[] lacking = [await CrossAsync(), await SwitchAsync("pg01"), await SwitchAsync("pg01")];
+        await RemoveFromStandbyAsync(lacking);
         SegmentDamage.Apply(lastCopy, Path.Combine(Archive.Directory, lacking[^1]), Path.Combine(Archive.Directory, lacking[0]));
 
-        await FailOverAsync();
-        await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
-        Assert.Contains($"{lacking[0]} to {lacking[^1]}", await ReadGapAsync(), StringComparison.Ordinal);
+        Assert.Equal(remains, await RemainsAfterFailoverAsync(lacking));
+    }
 
-        // Each call looks for one segment.
-        await _lab["pg02"].Archive.ResumeRestoreCommandAsync(TimeSpan.Zero, Token);
-        for (var call = 0; call < lacking.Length; call++)
+    [Theory]
+    [Trait("Run", "all")]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_gap_that_begins_inside_a_record_is_withdrawn_only_if_that_record_is_intact(bool isDamaged)
+    {
+        const int InsideTheRecord = 64;
+        await StartAsync("on");
+        await CrossAsync();
+        await UntilArchivedAsync("pg01");
+        await LearnAsync();
+        var lacking = await SwitchAsync("pg01");
+        await RemoveFromStandbyAsync([lacking]);
+        if (isDamaged)
         {
-            await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
+            var bytes = await File.ReadAllBytesAsync(Path.Combine(Archive.Directory, lacking), Token);
+            bytes[InsideTheRecord] ^= 1;
+            await File.WriteAllBytesAsync(Path.Combine(Archive.Directory, lacking), bytes, Token);
         }
 
-        Assert.Equal(remains, await ReadGapAsync() is not null);
-        Assert.Empty(Directory.GetFileSystemEntries(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal"), "pgsql_tmp*"));
-
-        async Task<string?> ReadGapAsync() => (await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap;
+        Assert.Equal(isDamaged, await RemainsAfterFailoverAsync([lacking]));
     }
 
     [Fact]
@@ -237,6 +238,44 @@ public sealed class WalArchiveTests : IAsyncDisposable
         _lab.StartAsync($"archive_mode = {mode}\narchive_command = '{Archive.Command}'", "pg01", "pg02");
 
     private Task<string> SwitchAsync(string node) => _lab.QueryAsync(node, TestArchive.SwitchSql)!;
+
+    /// <summary>Writes a record that continues in the next segment, and returns the segment in which it begins.</summary>
+    private async Task<string> CrossAsync()
+    {
+        var segment = await _lab.QueryAsync("pg01", "SELECT pg_walfile_name(pg_logical_emit_message(true, 'small', ''))");
+        await _lab.QueryAsync(
+            "pg01", "SELECT pg_logical_emit_message(true, 'large', repeat('x', pg_size_bytes(current_setting('wal_segment_size'))::int))");
+        return segment!;
+    }
+
+    /// <summary>Leaves these segments only in the archive, from which the standby can restore them.</summary>
+    private async Task RemoveFromStandbyAsync(string[] segments)
+    {
+        await UntilArchivedAsync("pg01");
+        await _lab.QueryAsync("pg01", "CREATE TABLE next_segment ()");
+        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM pg_class");
+        await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
+        Array.ForEach(segments, name => File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal", name)));
+    }
+
+    /// <summary>Requires the promotion to record a gap, and tells whether it is left after the search for its segments.</summary>
+    private async Task<bool> RemainsAfterFailoverAsync(string[] lacking)
+    {
+        await FailOverAsync();
+        await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
+        Assert.Contains($"{lacking[0]} to {lacking[^1]}", await ReadGapAsync(), StringComparison.Ordinal);
+
+        // Each call looks for one segment.
+        await _lab["pg02"].Archive.ResumeRestoreCommandAsync(TimeSpan.Zero, Token);
+        for (var call = 0; call < lacking.Length; call++)
+        {
+            await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
+        }
+
+        return await ReadGapAsync() is not null;
+
+        async Task<string?> ReadGapAsync() => (await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap;
+    }
 
     private async Task LearnAsync() =>
         _lab["pg02"].Archive.RecordArchivePosition(
