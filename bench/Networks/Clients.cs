@@ -33,6 +33,7 @@ internal sealed class Clients : IAsyncDisposable
         var (began, errors) = (Stopwatch.GetTimestamp(), All.ToDictionary(writers => writers, writers => writers.Errors.Count));
         await action();
         await UntilAllWriteAsync();
+        PrintErrorsAfter(errors);
         return
         [
             .. _routes.Select(route => (
@@ -55,6 +56,21 @@ internal sealed class Clients : IAsyncDisposable
     {
         Environment.SetEnvironmentVariable("PGPASSWORD", contender.Password);
         return bed.RunAsync("psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-c", sql, contender.Routes[0].ConnectionString);
+    }
+
+    /// <summary>Prints the first new error of each driver on each route, which usually names the cause.</summary>
+    private void PrintErrorsAfter(Dictionary<DriverWriters, int> earlierErrors)
+    {
+        foreach (var route in _routes)
+        {
+            foreach (var writers in route)
+            {
+                if (writers.Errors.ElementAtOrDefault(earlierErrors[writers]) is { } error)
+                {
+                    BenchOutput.Progress($"{route.Key}, {writers.Driver}: {error}");
+                }
+            }
+        }
     }
 
     private Task UntilAllWriteAsync()
