@@ -32,9 +32,6 @@ internal enum DirectTarget
 /// </summary>
 internal static class ClientConnectionString
 {
-    // Seconds for a connection attempt at one pooler. libpq before version 17 accepts no less.
-    private const int ConnectTimeout = 2;
-
     // Allows three keepalive probes. With fewer, ordinary packet loss would end long statements and idle connections.
     private const int LeastUserTimeoutMs = 3100;
 
@@ -73,12 +70,16 @@ internal static class ClientConnectionString
     /// <summary>A string for these addresses, in this order. One that has a DNS name in [certificate] is written as that name.</summary>
     public static string Build(ClientDriver driver, ClusterConfig config, ClientLogin login, IEnumerable<HostPort> addresses)
     {
-        var hosts = string.Join(',', addresses.Select(address => address with { Host = CertificateConfig.NameFor(config, address.Host) }));
+        HostPort[] named = [.. addresses.Select(address => address with { Host = CertificateConfig.NameFor(config, address.Host) })];
+        var hosts = string.Join(',', named);
+        var connectTimeout = login.Target is null
+            ? ConnectTimeoutRule.SecondsAtPoolers(driver, named.Length, config.Failover.PauseExpiry)
+            : ConnectTimeoutRule.LoginSeconds;
         return driver switch
         {
-            ClientDriver.Libpq => Libpq(hosts, login, UserTimeoutMs(config.Leader)),
-            ClientDriver.Jdbc => Jdbc(hosts, login),
-            ClientDriver.Npgsql => Npgsql(hosts, login, UserTimeoutMs(config.Leader)),
+            ClientDriver.Libpq => Libpq(hosts, login, connectTimeout, UserTimeoutMs(config.Leader)),
+            ClientDriver.Jdbc => Jdbc(hosts, login, connectTimeout),
+            ClientDriver.Npgsql => Npgsql(hosts, login, connectTimeout, UserTimeoutMs(config.Leader)),
             _ => throw new ArgumentOutOfRangeException(nameof(driver)),
         };
     }
@@ -91,30 +92,30 @@ internal static class ClientConnectionString
         leader.Ttl.TotalMilliseconds / 2,
         leader.StandbyLease == TimeSpan.Zero ? double.MaxValue : Math.Max(LeastUserTimeoutMs, leader.StandbyLease.TotalMilliseconds * 2));
 
-    private static string Libpq(string hosts, ClientLogin login, long timeoutMs) =>
+    private static string Libpq(string hosts, ClientLogin login, int connectTimeout, long timeoutMs) =>
         $"postgresql://{(login.User is null ? "" : Uri.EscapeDataString(login.User) + "@")}{hosts}/{Escape(login.Database)}?" + Query(
         [
             .. VerifiedTls(login),
             ("target_session_attrs", TargetOf(login, primary: "read-write", preferStandby: "prefer-standby")),
-            ("connect_timeout", Number(ConnectTimeout)),
+            ("connect_timeout", Number(connectTimeout)),
             ("tcp_user_timeout", Number(timeoutMs)),
             ("keepalives_idle", Number(KeepaliveIdle(timeoutMs))),
             ("keepalives_interval", "1"),
             ("keepalives_count", "3"),
         ]);
 
-    private static string Jdbc(string hosts, ClientLogin login) =>
+    private static string Jdbc(string hosts, ClientLogin login, int connectTimeout) =>
         $"jdbc:postgresql://{hosts}/{Escape(login.Database)}?" + Query(
         [
             ("user", login.User),
             .. VerifiedTls(login),
             ("targetServerType", TargetOf(login, primary: "primary", preferStandby: "preferSecondary")),
-            ("connectTimeout", Number(ConnectTimeout)),
+            ("connectTimeout", Number(connectTimeout)),
             ("tcpKeepAlive", "true"),
             ("prepareThreshold", login.PreparedStatements ? null : "0"),
         ]);
 
-    private static string Npgsql(string hosts, ClientLogin login, long timeoutMs)
+    private static string Npgsql(string hosts, ClientLogin login, int connectTimeout, long timeoutMs)
     {
         // Npgsql refuses a target with a single host.
         var hasSeveralHosts = hosts.Contains(',', StringComparison.Ordinal);
@@ -126,7 +127,7 @@ internal static class ClientConnectionString
             ("SSL Mode", login.CaFile is null ? null : "VerifyFull"),
             ("Root Certificate", login.CaFile),
             ("Target Session Attributes", hasSeveralHosts ? TargetOf(login, primary: "primary", preferStandby: "prefer-standby") : null),
-            ("Timeout", Number(ConnectTimeout)),
+            ("Timeout", Number(connectTimeout)),
             ("Command Timeout", "0"),
 
             // A cancelled wait for a synchronous standby is reported as a successful commit: close the connection instead.

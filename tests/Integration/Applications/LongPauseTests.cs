@@ -1,0 +1,103 @@
+using System.Diagnostics;
+using Npgsql;
+using PgCluster.Tests.Integration.Labs;
+
+namespace PgCluster.Tests.Integration.Applications;
+
+/// <summary>Clients that open a connection during the longest pause that a planned failover can cause.</summary>
+[Trait("Run", "all")]
+public sealed class LongPauseTests
+{
+    private const string Role = "web";
+    private const string Password = "x";
+    private const int PoolSize = 4;
+    private const int Requests = 16;
+
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task Drivers_wait_for_a_connection_until_the_pause_expires()
+    {
+        DriverWaits.SkipUnlessInstalled();
+        await using var lab = new ClusterLab();
+        await lab.InitializeAsync();
+        await CreateRoleAndTableAsync(lab);
+
+        // With several hosts, Npgsql queries the server's state when it opens a pooled connection, unless it has recently learned that.
+        await using var threeHosts = await OpenUsedSourceAsync(lab, "pg01", "pg02", "pg03");
+        await using var twoHosts = await OpenUsedSourceAsync(lab, "pg01", "pg02");
+        await using var oneHost = await OpenUsedSourceAsync(lab, "pg01");
+        await Task.Delay(TimeSpan.FromSeconds(new NpgsqlConnectionStringBuilder().HostRecheckSeconds), Token);
+
+        // The role has not used this pooler, so its logins wait for a server connection.
+        var libpqString = await GetStringAsync(lab, ClientDriver.Libpq, "app");
+        var jdbcString = await GetStringAsync(lab, ClientDriver.Jdbc, "app");
+        var npgsqlString = await GetStringAsync(lab, ClientDriver.Npgsql, "app");
+
+        var poolers = await lab.Cluster.GetPoolersAsync(Token);
+        var began = Stopwatch.GetTimestamp();
+        await Task.WhenAll(poolers.Select(pooler => lab.Cluster.Poolers.SuspendAsync(pooler, "it", timeout: null, expiry: null, Token)));
+        await using var libpq = new DriverWriters(ClientDriver.Libpq, libpqString, Password);
+        await using var jdbc = new DriverWriters(ClientDriver.Jdbc, jdbcString, Password);
+        await using var npgsql = new DriverWriters(ClientDriver.Npgsql, npgsqlString, Password);
+        var requestErrors = await Task.WhenAll(RequestAsync(threeHosts), RequestAsync(twoHosts), RequestAsync(oneHost));
+
+        List<string> errors = [.. requestErrors.SelectMany(ofSource => ofSource)];
+        var primary = lab.Config.Node(await lab.PrimaryAsync());
+        foreach (var writers in (DriverWriters[])[libpq, jdbc, npgsql])
+        {
+            var committed = await writers.UntilAllWriteAsync(primary.Host, primary.Port, began);
+            Assert.True(Stopwatch.GetElapsedTime(began, committed) >= lab.Config.Failover.PauseExpiry, "the pause has ended early");
+            errors.AddRange(writers.Errors.Select(error => $"{writers.Driver}: {error}"));
+        }
+
+        Assert.True(errors.Count == 0, string.Join('\n', errors.Distinct()));
+    }
+
+    private static async Task CreateRoleAndTableAsync(ClusterLab lab)
+    {
+        await lab.SqlAsync(await lab.PrimaryAsync(), $"CREATE ROLE {Role} LOGIN PASSWORD '{Password}'");
+        await using var source = NpgsqlDataSource.Create(lab.ConnectionString("app"));
+        await using var create = source.CreateCommand($"{DriverWriters.CreateTable}; GRANT ALL ON driver_writes TO {Role}");
+        await create.ExecuteNonQueryAsync(Token);
+
+        // The check waits until the poolers have loaded the role.
+        await lab.Cluster.CheckAsync(Token);
+    }
+
+    private static async Task<string> GetStringAsync(ClusterLab lab, ClientDriver driver, params string[] poolers)
+    {
+        var (text, _) = await lab.Cluster.GetConnectionStringAsync(
+            driver, database: null, Role, caFile: null, readOnly: false, poolers, site: null, Token);
+        return text;
+    }
+
+    /// <summary>A data source that has idle connections to each pooler, because it has served more requests than one pool can.</summary>
+    private static async Task<NpgsqlDataSource> OpenUsedSourceAsync(ClusterLab lab, params string[] poolers)
+    {
+        var text = await GetStringAsync(lab, ClientDriver.Npgsql, poolers);
+        var source = NpgsqlDataSource.Create($"{text};Password={Password};Maximum Pool Size={PoolSize}");
+        List<NpgsqlConnection> connections = [];
+        while (connections.Count < PoolSize * poolers.Length)
+        {
+            connections.Add(await source.OpenConnectionAsync(Token));
+        }
+
+        connections.ForEach(connection => connection.Dispose());
+        return source;
+    }
+
+    /// <summary>Runs more requests at the same time than Npgsql's pools can serve, and returns their errors.</summary>
+    private static async Task<IEnumerable<string>> RequestAsync(NpgsqlDataSource source)
+    {
+        var errors = await Task.WhenAll(Enumerable.Range(0, Requests).Select(async _ =>
+        {
+            var began = Stopwatch.GetTimestamp();
+            await using var command = source.CreateCommand("SELECT 1");
+            var error = await Record.ExceptionAsync(() => command.ExecuteScalarAsync(Token));
+            var host = new NpgsqlConnectionStringBuilder(source.ConnectionString).Host;
+            return error is null ? null : $"{host}, after {Stopwatch.GetElapsedTime(began)}: {error.Message}";
+        }));
+        return errors.OfType<string>();
+    }
+}
