@@ -20,6 +20,9 @@ internal sealed class Layout(PlaygroundInfo playground, CancellationToken token)
             Name = $"bench{Environment.ProcessId}-{options.Name}",
             AgentExecutable = TestAgent.Path,
             Settings = intervals.ToDictionary(option => option, _ => "0s"),
+
+            // Nine nodes on two slow cores need more than the default.
+            ReadyTimeout = TimeSpan.FromMinutes(5),
         };
         var layout = new Layout(await new PlaygroundManager().CreateAsync(unscheduled, null, token), token);
 
