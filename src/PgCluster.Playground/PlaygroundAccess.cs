@@ -45,11 +45,9 @@ internal static class PlaygroundAccess
     /// <summary>The authentication method of the servers and poolers.</summary>
     internal static string Method(PlaygroundState state) => state.Password is null ? "trust" : "scram-sha-256";
 
-    /// <summary>
-    /// The statements that set the passwords. A random password cannot be guessed, so more SCRAM iterations would only slow logins.
-    /// </summary>
+    /// <summary>The statements that set the passwords.</summary>
     internal static string Statements(PlaygroundState state) =>
-        string.Concat(Roles.Select(role => $"ALTER ROLE {role} PASSWORD '{ScramVerifier.Of(PasswordOf(state, role)!, iterations: 1)}'\n"));
+        string.Concat(Roles.Select(role => $"ALTER ROLE {role} PASSWORD '{VerifierOf(role, PasswordOf(state, role)!)}'\n"));
 
     /// <summary>pg_hba.conf. Local connections are trusted, because only the servers' user can access the socket directory.</summary>
     internal static string HostAccess(PlaygroundState state) =>
@@ -89,6 +87,13 @@ internal static class PlaygroundAccess
         write(files.CertFile, certificate);
         write(files.KeyFile, key);
     }
+
+    /// <summary>
+    /// A random password cannot be guessed, so more SCRAM iterations would only slow logins. The application's role gets the usual number,
+    /// because some versions of JDBC refuse fewer.
+    /// </summary>
+    private static string VerifierOf(string role, string password) =>
+        role == PlaygroundFiles.AppUser ? ScramVerifier.Of(password) : ScramVerifier.Of(password, iterations: 1);
 
     private static string Uri(PlaygroundState state, string role, string host, int port)
     {

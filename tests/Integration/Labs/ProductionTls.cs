@@ -14,14 +14,6 @@ internal static class ProductionTls
     /// <summary>Makes the poolers use TLS to clients and servers, as on a real host.</summary>
     public static async Task TurnOnPoolerTlsAsync(this ClusterLab lab)
     {
-        // JDBC refuses the playground's verifier, which has one iteration.
-        await using (var source = NpgsqlDataSource.Create(lab.ConnectionString("app")))
-        {
-            var password = new Uri(lab.Info.ClientUri).UserInfo.Split(':')[1];
-            await using var command = source.CreateCommand($"ALTER ROLE app PASSWORD '{ScramVerifier.Of(password)}'");
-            await command.ExecuteNonQueryAsync(Token);
-        }
-
         var tls = lab.Config.Tls;
         var settings = $"""
             client_tls_sslmode = require
