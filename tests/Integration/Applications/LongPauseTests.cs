@@ -11,7 +11,9 @@ public sealed class LongPauseTests
     private const string Role = "web";
     private const string Password = "x";
     private const int PoolSize = 4;
-    private const int Requests = 16;
+
+    // With several addresses, Npgsql cannot wait for the whole pause. A move between sites takes about half of this time.
+    private static readonly TimeSpan WaitWithSeveralHosts = TimeSpan.FromSeconds(8);
 
     private static CancellationToken Token => ClusterLab.Token;
 
@@ -23,11 +25,9 @@ public sealed class LongPauseTests
         await lab.InitializeAsync();
         await CreateRoleAndTableAsync(lab);
 
-        // With several hosts, Npgsql queries the server's state when it opens a pooled connection, unless it has recently learned that.
         await using var threeHosts = await OpenUsedSourceAsync(lab, "pg01", "pg02", "pg03");
         await using var twoHosts = await OpenUsedSourceAsync(lab, "pg01", "pg02");
         await using var oneHost = await OpenUsedSourceAsync(lab, "pg01");
-        await Task.Delay(TimeSpan.FromSeconds(new NpgsqlConnectionStringBuilder().HostRecheckSeconds), Token);
 
         // The role has not used this pooler, so its logins wait for a server connection.
         var libpqString = await GetStringAsync(lab, ClientDriver.Libpq, "app");
@@ -37,10 +37,15 @@ public sealed class LongPauseTests
         var poolers = await lab.Cluster.GetPoolersAsync(Token);
         var began = Stopwatch.GetTimestamp();
         await Task.WhenAll(poolers.Select(pooler => lab.Cluster.Poolers.SuspendAsync(pooler, "it", timeout: null, expiry: null, Token)));
+        var nearExpiry = Task.Delay(lab.Config.Failover.PauseExpiry - WaitWithSeveralHosts, Token);
         await using var libpq = new DriverWriters(ClientDriver.Libpq, libpqString, Password);
         await using var jdbc = new DriverWriters(ClientDriver.Jdbc, jdbcString, Password);
         await using var npgsql = new DriverWriters(ClientDriver.Npgsql, npgsqlString, Password);
-        var requestErrors = await Task.WhenAll(RequestAsync(threeHosts), RequestAsync(twoHosts), RequestAsync(oneHost));
+        var beyondPoolSize = RequestAsync(oneHost, PoolSize + 1);
+
+        // Npgsql has forgotten the servers' states by then, and queries them when it opens a pooled connection.
+        await nearExpiry;
+        var requestErrors = await Task.WhenAll(beyondPoolSize, RequestAsync(threeHosts, count: 1), RequestAsync(twoHosts, count: 1));
 
         List<string> errors = [.. requestErrors.SelectMany(ofSource => ofSource)];
         var primary = lab.Config.Node(await lab.PrimaryAsync());
@@ -87,10 +92,10 @@ public sealed class LongPauseTests
         return source;
     }
 
-    /// <summary>Runs more requests at the same time than Npgsql's pools can serve, and returns their errors.</summary>
-    private static async Task<IEnumerable<string>> RequestAsync(NpgsqlDataSource source)
+    /// <summary>Runs requests at the same time, and returns their errors.</summary>
+    private static async Task<IEnumerable<string>> RequestAsync(NpgsqlDataSource source, int count)
     {
-        var errors = await Task.WhenAll(Enumerable.Range(0, Requests).Select(async _ =>
+        var errors = await Task.WhenAll(Enumerable.Range(0, count).Select(async _ =>
         {
             var began = Stopwatch.GetTimestamp();
             await using var command = source.CreateCommand("SELECT 1");

@@ -32,7 +32,7 @@ public sealed class ConnectionStringTests
         + "&connectTimeout=2&tcpKeepAlive=true&prepareThreshold=0")]
     [InlineData(
         ClientDriver.Npgsql,
-        "Host=10.0.0.11:6432,[fd00::12]:6433;Database=shop;Username=app;SSL Mode=VerifyFull;Root Certificate=/etc/ssl/shop.pem;Timeout=14;"
+        "Host=10.0.0.11:6432,[fd00::12]:6433;Database=shop;Username=app;SSL Mode=VerifyFull;Root Certificate=/etc/ssl/shop.pem;Timeout=4;"
         + "Command Timeout=0;Cancellation Timeout=-1;GSS Encryption Mode=Disable;Tcp Keepalive=true;Tcp Keepalive Time=2;"
         + "Tcp Keepalive Interval=1;No Reset On Close=true;Max Auto Prepare=0")]
     public void The_connection_string_lists_all_poolers_and_sets_timeouts(ClientDriver driver, string expected) =>
@@ -43,11 +43,10 @@ public sealed class ConnectionStringTests
     [InlineData(ClientDriver.Libpq, 3, 25, 2)]
     [InlineData(ClientDriver.Jdbc, 1, 25, 2)]
     [InlineData(ClientDriver.Npgsql, 1, 25, 27)]
-    [InlineData(ClientDriver.Npgsql, 3, 25, 9)]
-    [InlineData(ClientDriver.Npgsql, 3, 25.5, 10)]
-    [InlineData(ClientDriver.Npgsql, 40, 25, 2)]
+    [InlineData(ClientDriver.Npgsql, 1, 25.5, 28)]
+    [InlineData(ClientDriver.Npgsql, 3, 25, 4)]
     [InlineData(ClientDriver.Npgsql, 1, 3600, 1024)]
-    public void The_connection_timeout_depends_on_the_longest_pause(ClientDriver driver, int addresses, double pause, int expected) =>
+    public void A_connection_to_the_only_address_outlasts_a_pause(ClientDriver driver, int addresses, double pause, int expected) =>
         Assert.Equal(expected, ConnectTimeoutRule.SecondsAtPoolers(driver, addresses, TimeSpan.FromSeconds(pause)));
 
     [Fact]
