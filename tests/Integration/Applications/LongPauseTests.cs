@@ -4,7 +4,7 @@ using PgCluster.Tests.Integration.Labs;
 
 namespace PgCluster.Tests.Integration.Applications;
 
-/// <summary>Clients that open a connection during the longest pause that a planned failover can cause.</summary>
+/// <summary>Clients that open a connection during the pause of a planned failover whose steps use all of their time.</summary>
 [Trait("Run", "all")]
 public sealed class LongPauseTests
 {
@@ -18,7 +18,7 @@ public sealed class LongPauseTests
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task Drivers_wait_for_a_connection_until_the_pause_expires()
+    public async Task Drivers_wait_for_a_connection_during_a_long_pause()
     {
         DriverWaits.SkipUnlessInstalled();
         await using var lab = new ClusterLab();
@@ -35,9 +35,10 @@ public sealed class LongPauseTests
         var npgsqlString = await GetStringAsync(lab, ClientDriver.Npgsql, "app");
 
         var poolers = await lab.Cluster.GetPoolersAsync(Token);
+        var pause = lab.Config.Failover.PauseTimeout + lab.Config.Failover.MigrateTimeout;
         var began = Stopwatch.GetTimestamp();
-        await Task.WhenAll(poolers.Select(pooler => lab.Cluster.Poolers.SuspendAsync(pooler, "it", timeout: null, expiry: null, Token)));
-        var nearExpiry = Task.Delay(lab.Config.Failover.PauseExpiry - WaitWithSeveralHosts, Token);
+        await Task.WhenAll(poolers.Select(pooler => lab.Cluster.Poolers.SuspendAsync(pooler, "it", timeout: null, expiry: pause, Token)));
+        var nearExpiry = Task.Delay(pause - WaitWithSeveralHosts, Token);
         await using var libpq = new DriverWriters(ClientDriver.Libpq, libpqString, Password);
         await using var jdbc = new DriverWriters(ClientDriver.Jdbc, jdbcString, Password);
         await using var npgsql = new DriverWriters(ClientDriver.Npgsql, npgsqlString, Password);
@@ -52,7 +53,7 @@ public sealed class LongPauseTests
         foreach (var writers in (DriverWriters[])[libpq, jdbc, npgsql])
         {
             var committed = await writers.UntilAllWriteAsync(primary.Host, primary.Port, began);
-            Assert.True(Stopwatch.GetElapsedTime(began, committed) >= lab.Config.Failover.PauseExpiry, "the pause has ended early");
+            Assert.True(Stopwatch.GetElapsedTime(began, committed) >= pause, "the pause has ended early");
             errors.AddRange(writers.Errors.Select(error => $"{writers.Driver}: {error}"));
         }
 
