@@ -88,6 +88,10 @@ public sealed class SubscriberTests
     public async Task After_a_cancelled_commit_only_a_retry_that_writes_waits_for_a_standby()
     {
         const string Insert = "INSERT INTO requests VALUES (1) ON CONFLICT (id) DO ";
+
+        // The commits of the poolers' probes can wait at the same time.
+        const string CancelInsert = "SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity "
+            + $"WHERE wait_event = 'SyncRep' AND starts_with(query, '{Insert}')";
         await using var lab = await PrivateLab.StartAsync(2, ("synchronous.mode", "protection"));
         await lab.SqlAsync("pg01", "CREATE TABLE requests (id int PRIMARY KEY)");
         using var stopped = await lab.StopReplicationAsync();
@@ -98,8 +102,8 @@ public sealed class SubscriberTests
         Assert.Equal("1", await lab.SqlAsync("pg01", Insert + "NOTHING", "SELECT count(*) FROM requests"));
         await Task.WhenAll(lab.SqlAsync("pg01", Insert + "UPDATE SET id = excluded.id"), CancelWaitAsync());
 
-        Task CancelWaitAsync() => Poll.UntilAsync("a commit waits for a standby", async () =>
-            await lab.SqlAsync("pg01", "SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "1");
+        Task CancelWaitAsync() =>
+            Poll.UntilAsync("the insert waits for a standby", async () => await lab.SqlAsync("pg01", CancelInsert) == "1");
     }
 
     private static async Task<PrivateLab> StartPublisherAsync(int nodes, params (string, string)[] options)
