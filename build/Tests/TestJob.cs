@@ -23,9 +23,6 @@ sealed record TestJob(string Name, string Directory, Func<TextWriter, Cancellati
 
     public bool IsOnHosts => TestDirectories.IsIn(Directory, TestNeeds.Hosts);
 
-    /// <summary>True if it leaves room for only one other job. A new PowerShell beside two jobs misses the shipped timeouts.</summary>
-    public bool IsHeavy => TestDirectories.IsIn(Directory, TestDirectories.Pester);
-
     public bool NeedsAgent { get; init; } = TestNeeds.NeedsAgent(Directory);
 
     /// <summary>True if its output goes to the console instead of a file.</summary>

@@ -1,16 +1,14 @@
 namespace PgCluster.Build;
 
 /// <summary>
-/// Runs two or three jobs at a time, and the background jobs beside them. More than two busy clusters miss the shipped timeouts on two
-/// cores.
+/// Runs two jobs at a time, and the background jobs beside them. More than two busy clusters miss the shipped timeouts on two cores.
 /// </summary>
 static class TestQueue
 {
     const int Slots = 2;
 
     /// <param name="agent">The compilation of the agent, which occupies one slot.</param>
-    /// <param name="hasSpareSlot">True if the jobs wait so much that a third fits, unless the compiler or a heavy job runs.</param>
-    public static async Task RunAsync(IEnumerable<TestJob> jobs, Task agent, bool hasSpareSlot, Func<TestJob, Task> run)
+    public static async Task RunAsync(IEnumerable<TestJob> jobs, Task agent, Func<TestJob, Task> run)
     {
         var waiting = jobs.OrderBy(job => job.IsAlone).ToList();
         List<(Task Task, TestJob? Job)> running = [(agent, null)];
@@ -51,9 +49,7 @@ static class TestQueue
             }
 
             var neighbors = running.Select(one => one.Job).Where(other => other?.IsBackground != true).ToList();
-            var areAllLight = !job.IsHeavy && neighbors.TrueForAll(other => other is { IsHeavy: false });
-            var slots = hasSpareSlot && areAllLight ? Slots + 1 : Slots;
-            return neighbors.Count < slots && neighbors.TrueForAll(other => MayOverlap(job, other));
+            return neighbors.Count < Slots && neighbors.TrueForAll(other => MayOverlap(job, other));
         }
     }
 

@@ -18,10 +18,7 @@ sealed class TestRun(Repository repository, string? pwsh, TestSelection selectio
         if (jobs.FindAll(job => earlier[job] is null) is [_, ..] pending && !IsLate)
         {
             await _equipment.PrepareAsync(pending, keepsLogs: pending.Count < jobs.Count, cancellationToken);
-            var agent = _equipment.AddAgentAsync(pending, cancellationToken);
-
-            // Two integration jobs of --all leave a quarter of the processor idle, because they wait for leases and timeouts.
-            await TestQueue.RunAsync(pending, agent, hasSpareSlot: selection.Depth == TestDepth.All, async job =>
+            await TestQueue.RunAsync(pending, _equipment.AddAgentAsync(pending, cancellationToken), async job =>
             {
                 if (!IsLate)
                 {

@@ -75,7 +75,7 @@ public sealed class TestRunnerTests
         ];
         var ends = jobs.Select(job => job.Name).Append("agent").ToDictionary(name => name, _ => new TaskCompletionSource());
         var starts = System.Threading.Channels.Channel.CreateUnbounded<string>();
-        var queue = TestQueue.RunAsync(jobs, ends["agent"].Task, hasSpareSlot: false, job =>
+        var queue = TestQueue.RunAsync(jobs, ends["agent"].Task, job =>
         {
             starts.Writer.TryWrite($"{job.Name} after {ends.Values.Count(end => end.Task.IsCompleted)}");
             return ends[job.Name].Task;
@@ -104,7 +104,7 @@ public sealed class TestRunnerTests
         TestJob[] jobs = [Job("a"), Job("b"), OnHosts("H"), OnHosts("I"), OnHosts("J")];
         var ends = jobs.ToDictionary(job => job.Name, _ => new TaskCompletionSource());
         var starts = System.Threading.Channels.Channel.CreateUnbounded<string>();
-        var queue = TestQueue.RunAsync(jobs, Task.CompletedTask, hasSpareSlot: false, job =>
+        var queue = TestQueue.RunAsync(jobs, Task.CompletedTask, job =>
         {
             starts.Writer.TryWrite(job.Name);
             return ends[job.Name].Task;
@@ -115,33 +115,6 @@ public sealed class TestRunnerTests
         await ExpectAsync("b", thenEnding: "H");
         await ExpectAsync("I", thenEnding: "b");
         await ExpectAsync("J", "I", "J");
-        await queue;
-
-        async Task ExpectAsync(string start, params string[] thenEnding)
-        {
-            Assert.Equal(start, await starts.Reader.ReadAsync(TestContext.Current.CancellationToken));
-            Array.ForEach(thenEnding, name => ends[name].SetResult());
-        }
-    }
-
-    [Fact]
-    public async Task The_queue_starts_a_third_job_only_when_none_runs_Pester()
-    {
-        TestJob[] jobs = [Job("a"), Job("b"), Job("c"), Job("d"), OnHosts("H"), Job("P") with { Directory = "tests/Pester/Tour" }];
-        var ends = jobs.ToDictionary(job => job.Name, _ => new TaskCompletionSource());
-        var starts = System.Threading.Channels.Channel.CreateUnbounded<string>();
-        var queue = TestQueue.RunAsync(jobs, Task.CompletedTask, hasSpareSlot: true, job =>
-        {
-            starts.Writer.TryWrite($"{job.Name} after {ends.Values.Count(end => end.Task.IsCompleted)}");
-            return ends[job.Name].Task;
-        });
-
-        await ExpectAsync("H after 0");
-        await ExpectAsync("a after 0", "H");
-        await ExpectAsync("b after 1");
-        await ExpectAsync("c after 1", "a");
-        await ExpectAsync("d after 2", "b", "c");
-        await ExpectAsync("P after 4", "d", "P");
         await queue;
 
         async Task ExpectAsync(string start, params string[] thenEnding)
