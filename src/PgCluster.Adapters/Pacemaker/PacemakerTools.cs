@@ -58,6 +58,14 @@ internal sealed partial class PacemakerTools : IPacemaker
     public Task RefreshAsync(string resource, string node, CancellationToken cancellationToken) =>
         OrderAsync("crm_resource", ["--refresh", "--resource", resource, "--node", node], cancellationToken);
 
+    public async Task<bool> IsStartPlannedAsync(string resource, string node, CancellationToken cancellationToken)
+    {
+        // The scheduler can take longer than a query on a host that has just booted.
+        var result = await RunAsync("crm_simulate", ["--simulate", "--live-check"], [], _options.CommandTimeout, cancellationToken);
+        var actions = TransitionSummary.Read(Check("crm_simulate", result));
+        return actions.Any(action => TransitionSummary.IsStart(action, resource, node));
+    }
+
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string group, string node, CancellationToken cancellationToken)
     {
         using var root = DaemonRights.AsRoot();
@@ -157,19 +165,4 @@ internal sealed partial class PacemakerTools : IPacemaker
                 CultureInfo.InvariantCulture,
                 $"'{tool}' failed with exit code {result.ExitCode}: "
                     + $"{(result.Error.Length > 0 ? result.Error : result.Output).Trim().ReplaceLineEndings("; ")}"));
-}
-
-/// <summary>The planned actions in the output of <c>crm_simulate</c>.</summary>
-internal static class TransitionSummary
-{
-    private const string Heading = "Transition Summary:";
-
-    /// <summary>A line for each action, without bullet and padding; none when nothing would be done.</summary>
-    public static IReadOnlyList<string> Read(string output) =>
-    [
-        .. output.ReplaceLineEndings("\n").Split('\n')
-            .SkipWhile(line => !line.TrimStart().StartsWith(Heading, StringComparison.Ordinal)).Skip(1)
-            .TakeWhile(line => line.StartsWith(' '))
-            .Select(line => string.Join(' ', line.TrimStart(' ', '*').Split(' ', StringSplitOptions.RemoveEmptyEntries))),
-    ];
 }

@@ -206,6 +206,50 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_start_that_Pacemaker_has_planned_is_left_alone_and_refreshed_once_if_it_fails()
+    {
+        HasLockFile();
+        Inspected(own: "0/3000100", fork: "0/3000100");
+        SetStartPlanned(true);
+        await RunUntilAsync(() => PacemakerCalls(nameof(IPacemaker.IsStartPlannedAsync)) > 3);
+        Assert.Equal(["rm"], _done);
+
+        SetStartPlanned(false);
+        SetCib(RecordedFailure());
+        await RunRoundsAsync(4);
+        Assert.Equal(["rm", "refresh"], _done);
+    }
+
+    [Theory]
+    [InlineData(true, 0)]
+    [InlineData(false, 1)]
+    public async Task A_repair_of_a_server_that_can_follow_refreshes_it_unless_its_start_is_planned(bool isPlanned, int refreshes)
+    {
+        Inspected(own: "0/3000100", fork: "0/3000100");
+        SetStartPlanned(isPlanned);
+
+        Assert.Equal(RejoinMethod.Follow, (await RejoinAsync(RepairMethod.Auto, RejoinMethod.Follow)).Method);
+        Assert.Equal(Enumerable.Repeat("refresh", refreshes), _done);
+    }
+
+    [Fact]
+    public async Task A_server_that_Pacemaker_has_started_by_itself_is_not_refreshed_when_it_stops_later()
+    {
+        Inspected(own: "0/3000100", fork: "0/3000100");
+        SetStartPlanned(true);
+        await RejoinAsync(RepairMethod.Auto, RejoinMethod.Follow);
+
+        SetStartPlanned(false);
+        _server.ProbeAsync(Token)
+            .ReturnsForAnyArgs(new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, PostmasterPid = 7 });
+        await RunRoundsAsync(2);
+        _server.ProbeAsync(Token).ReturnsForAnyArgs(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Standby });
+        await RunRoundsAsync(2);
+
+        Assert.Empty(_done);
+    }
+
+    [Fact]
     public async Task A_diverged_old_primary_stays_down_and_is_logged_once()
     {
         HasLockFile();
@@ -466,7 +510,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         });
 
         Assert.Equal(RejoinMethod.Rewind, (await RejoinAsync(RepairMethod.Rewind, RejoinMethod.Rewind)).Method);
-        Assert.Equal(["standby True", "touch", "rewind", "rm", "standby False", "refresh"], _done);
+        Assert.Equal(["standby True", "touch", "rewind", "rm", "refresh", "standby False"], _done);
     }
 
     [Fact]
@@ -541,6 +585,10 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
 
     private void SetCib(Cib cib) => _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(cib));
 
+    private void SetStartPlanned(bool isPlanned) => _pacemaker.IsStartPlannedAsync(default!, default!, Token).ReturnsForAnyArgs(isPlanned);
+
+    private int PacemakerCalls(string method) => _pacemaker.ReceivedCalls().Count(call => call.GetMethodInfo().Name == method);
+
     private void HasLockFile() => _pacemaker.HasLockFile(default!).ReturnsForAnyArgs(_ => !_done.Contains("rm"));
 
     /// <summary>The WAL of pg01 ends at <paramref name="own"/>. The new primary left that timeline at <paramref name="fork"/>.</summary>
@@ -557,6 +605,13 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
                 Checkpoint = Lsn.Parse("0/3000028")
             },
             new RejoinUpstream("pg02", "1", new TimelineHistory(2, [new TimelineSwitch(1, Lsn.Parse(fork))]), Lsn.Parse("0/4000000")))));
+
+    /// <summary>Every round reads the CIB once, so a further read shows that the rounds have ended.</summary>
+    private Task RunRoundsAsync(int rounds)
+    {
+        var before = PacemakerCalls(nameof(IPacemaker.ReadAsync));
+        return RunUntilAsync(() => PacemakerCalls(nameof(IPacemaker.ReadAsync)) > before + rounds);
+    }
 
     private async Task RunUntilAsync(Func<bool> condition)
     {

@@ -119,6 +119,26 @@ public sealed class PacemakerToolsTests : IDisposable
         Assert.Equal(["--move --promoted --resource msPostgresql --node pg02"], Asked("crm_resource"));
     }
 
+    [Theory]
+    [InlineData("Start      pgsql:1     (            pg01 )", true)]
+    [InlineData("Start   pgsql:1\t(pg01)", true)]
+    [InlineData("Recover    pgsql:1     ( Unpromoted pg01 )", true)]
+    [InlineData("Restart    pgsql:1     ( Slave pg01 )  due to resource definition change", true)]
+    [InlineData("Move       pgsql:1     ( Unpromoted pg03 -> pg01 )", true)]
+    [InlineData("Move       pgsql:1     ( Unpromoted pg01 -> pg03 )", false)]
+    [InlineData("Stop       pgsql:1     ( Unpromoted pg01 )  due to node availability", false)]
+    [InlineData("Start      pgsql:1     ( pg011 )", false)]
+    [InlineData("Start      pgsql-vip   ( pg01 )", false)]
+    [InlineData("Start      pgsql:1     ( pg01 )  due to no quorum (blocked)", false)]
+    [InlineData("Start   pgsql:1\t(pg01 - blocked)", false)]
+    public async Task A_planned_start_is_read_from_the_simulation_of_the_live_cluster(string action, bool isStart)
+    {
+        Script("crm_simulate", $"printf 'Transition Summary:\\n  * {action}\\n\\n'");
+
+        Assert.Equal(isStart, await Tools().IsStartPlannedAsync("pgsql", "pg01", Token));
+        Assert.Equal(["--simulate --live-check"], Asked("crm_simulate"));
+    }
+
     [Fact]
     public async Task Monitor_notifications_are_streamed_until_the_monitor_exits()
     {

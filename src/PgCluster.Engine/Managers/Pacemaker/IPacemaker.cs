@@ -27,7 +27,13 @@ internal interface IPacemaker
     /// Clears the resource's history and failures on the node. Pacemaker then probes the server, and starts it if it is down, without
     /// counting that as a failure. A running server is not affected.
     /// </summary>
+    /// <remarks>
+    /// Must not meet the beginning of a start. The controller of Pacemaker 2.1.5 then exits, and the start counts as failed for good.
+    /// </remarks>
     Task RefreshAsync(string resource, string node, CancellationToken cancellationToken);
+
+    /// <summary>Whether Pacemaker's scheduler would start the resource on the node now, or is starting it. Changes nothing.</summary>
+    Task<bool> IsStartPlannedAsync(string resource, string node, CancellationToken cancellationToken);
 
     /// <summary>Pacemaker's simulation of <see cref="MoveAsync"/>, one line for each action. Changes nothing.</summary>
     Task<IReadOnlyList<string>> SimulateMoveAsync(string group, string node, CancellationToken cancellationToken);

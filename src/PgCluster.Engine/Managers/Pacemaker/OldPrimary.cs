@@ -11,11 +11,11 @@ internal sealed class OldPrimary(PacemakerContext node)
 {
     private string? _loggedObstacle;
 
-    // The lock file was removed, but the resource has not been refreshed yet.
+    // The server is to be restarted, and neither a refresh nor a start that Pacemaker planned by itself has done that yet.
     private bool _owesRefresh;
 
-    // True from a refresh until the server runs as a standby without a recorded failure. Pacemaker may have found the server down just
-    // before the refresh, and counted a failure, which a second refresh must clear.
+    // True from a restart until the server runs as a standby without a recorded failure. Pacemaker may have found the server down
+    // meanwhile, and counted a failure, which another refresh must clear.
     private bool _mayHaveFailed;
 
     /// <summary>Whether this node's server is an old primary that waits to be restarted.</summary>
@@ -30,19 +30,31 @@ internal sealed class OldPrimary(PacemakerContext node)
     /// <summary>Restarts the old primary when that is due. Logs an obstacle only once.</summary>
     public async Task ReconcileAsync(PacemakerSnapshot snapshot, PostgresStatus own, CancellationToken cancellationToken)
     {
+        if (own.PostmasterPid != 0)
+        {
+            _owesRefresh = false;
+        }
+
         // The restarted server runs as a standby now. If Pacemaker counted a failure during the restart, clear it.
         if (_mayHaveFailed && snapshot.Roles is { } roles && own is { Role: NodeRole.Standby, State: NodeState.Running })
         {
             _mayHaveFailed = snapshot.Report.Of(node.Self.Name) is { Failures.Count: > 0 };
             if (_mayHaveFailed)
             {
-                await node.Pacemaker.RefreshAsync(roles.Resource.Name, node.Self.Name, cancellationToken);
+                await RefreshUnlessStartingAsync(roles, cancellationToken);
             }
         }
 
-        if (!node.Config.Pacemaker.ClearLockFile || !IsDue(snapshot, own))
+        var keepsLockFile = snapshot.Report.LockFile && !node.Config.Pacemaker.ClearLockFile;
+        if (keepsLockFile || !IsDue(snapshot, own))
         {
             _loggedObstacle = null;
+            return;
+        }
+
+        if (!snapshot.Report.LockFile)
+        {
+            await RefreshUnlessStartingAsync(snapshot.Roles!, cancellationToken);
             return;
         }
 
@@ -85,15 +97,26 @@ internal sealed class OldPrimary(PacemakerContext node)
                     };
             }
 
-            _owesRefresh = true;
             node.Pacemaker.RemoveLockFile(roles.Resource.TemporaryDirectory);
             PacemakerLog.LockFileRemoved(node.Logger, upstream.Name, plan.Why);
             detail = $"the old primary's lock file was removed because {plan.Why}";
         }
 
+        _owesRefresh = true;
         _mayHaveFailed = true;
+        await RefreshUnlessStartingAsync(roles, cancellationToken);
+        return detail;
+    }
+
+    /// <summary>Leaves a planned start alone. If that start fails, a later round refreshes the resource.</summary>
+    private async Task RefreshUnlessStartingAsync(PacemakerRoles roles, CancellationToken cancellationToken)
+    {
+        if (await node.Pacemaker.IsStartPlannedAsync(roles.Resource.Name, node.Self.Name, cancellationToken))
+        {
+            return;
+        }
+
         await node.Pacemaker.RefreshAsync(roles.Resource.Name, node.Self.Name, cancellationToken);
         _owesRefresh = false;
-        return detail;
     }
 }

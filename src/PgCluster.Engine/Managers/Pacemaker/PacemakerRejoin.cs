@@ -91,8 +91,10 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     private async Task StartAsync(PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
     {
         node.Pacemaker.RemoveLockFile(resource.TemporaryDirectory);
-        await cleanups.RevertAsync(standby, cancellationToken);
+
+        // In standby mode, the refresh cannot meet a start.
         await node.Pacemaker.RefreshAsync(resource.Name, node.Self.Name, cancellationToken);
+        await cleanups.RevertAsync(standby, cancellationToken);
         await WaitAsync("start", s => s.State == NodeState.Running, cancellationToken);
     }
 
