@@ -62,8 +62,13 @@ internal sealed partial class PacemakerTools : IPacemaker
     {
         // The scheduler can take longer than a query on a host that has just booted.
         var result = await RunAsync("crm_simulate", ["--simulate", "--live-check"], [], _options.CommandTimeout, cancellationToken);
-        var actions = TransitionSummary.Read(Check("crm_simulate", result));
-        return actions.Any(action => TransitionSummary.IsStart(action, resource, node));
+        return Check("crm_simulate", result).Split('\n').Any(IsStart);
+
+        // The summary of the transition omits a start that is in progress, so this reads the executed actions.
+        bool IsStart(string line) =>
+            line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is ["*", "Resource", "action:", var instance, "start", "on", var host]
+            && instance.Split(':')[0] == resource
+            && host == node;
     }
 
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string group, string node, CancellationToken cancellationToken)
@@ -165,4 +170,19 @@ internal sealed partial class PacemakerTools : IPacemaker
                 CultureInfo.InvariantCulture,
                 $"'{tool}' failed with exit code {result.ExitCode}: "
                     + $"{(result.Error.Length > 0 ? result.Error : result.Output).Trim().ReplaceLineEndings("; ")}"));
+}
+
+/// <summary>The planned actions in the output of <c>crm_simulate</c>.</summary>
+internal static class TransitionSummary
+{
+    private const string Heading = "Transition Summary:";
+
+    /// <summary>A line for each action, without bullet and padding; none when nothing would be done.</summary>
+    public static IReadOnlyList<string> Read(string output) =>
+    [
+        .. output.ReplaceLineEndings("\n").Split('\n')
+            .SkipWhile(line => !line.TrimStart().StartsWith(Heading, StringComparison.Ordinal)).Skip(1)
+            .TakeWhile(line => line.StartsWith(' '))
+            .Select(line => string.Join(' ', line.TrimStart(' ', '*').Split(' ', StringSplitOptions.RemoveEmptyEntries))),
+    ];
 }

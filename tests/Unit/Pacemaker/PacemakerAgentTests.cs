@@ -206,7 +206,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_start_that_Pacemaker_has_planned_is_left_alone_and_refreshed_once_if_it_fails()
+    public async Task A_start_that_Pacemaker_has_planned_is_left_alone_until_it_has_failed()
     {
         HasLockFile();
         Inspected(own: "0/3000100", fork: "0/3000100");
@@ -214,10 +214,39 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         await RunUntilAsync(() => PacemakerCalls(nameof(IPacemaker.IsStartPlannedAsync)) > 3);
         Assert.Equal(["rm"], _done);
 
+        // A postmaster appears, and exits during recovery.
+        SetServer(NodeState.Starting, postmasterPid: 7);
+        await RunRoundsAsync(2);
+        SetServer(NodeState.Stopped, postmasterPid: 0);
         SetStartPlanned(false);
-        SetCib(RecordedFailure());
         await RunRoundsAsync(4);
         Assert.Equal(["rm", "refresh"], _done);
+    }
+
+    [Fact]
+    public async Task A_start_that_fails_after_the_refresh_is_retried_only_once()
+    {
+        HasLockFile();
+        Inspected(own: "0/3000100", fork: "0/3000100");
+        await RunRoundsAsync(4);
+        Assert.Equal(["rm", "refresh"], _done);
+
+        SetCib(RecordedFailure());
+        await RunRoundsAsync(4);
+        Assert.Equal(["rm", "refresh", "refresh"], _done);
+    }
+
+    [Fact]
+    public async Task An_old_primary_is_restarted_although_the_simulation_fails()
+    {
+        HasLockFile();
+        Inspected(own: "0/3000100", fork: "0/3000100");
+        _pacemaker.IsStartPlannedAsync(default!, default!, Token)
+            .ThrowsAsyncForAnyArgs(new PgClusterException(Reason.MissingProgram, "no crm_simulate"));
+        await RunRoundsAsync(4);
+
+        Assert.Equal(["rm", "refresh"], _done);
+        Assert.Single(Logged(), m => m.Contains("no crm_simulate", StringComparison.Ordinal));
     }
 
     [Theory]
@@ -240,10 +269,10 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         await RejoinAsync(RepairMethod.Auto, RejoinMethod.Follow);
 
         SetStartPlanned(false);
-        _server.ProbeAsync(Token)
-            .ReturnsForAnyArgs(new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, PostmasterPid = 7 });
+        SetServer(NodeState.Running, postmasterPid: 7);
         await RunRoundsAsync(2);
-        _server.ProbeAsync(Token).ReturnsForAnyArgs(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Standby });
+        SetServer(NodeState.Stopped, postmasterPid: 0);
+        SetCib(RecordedFailure());
         await RunRoundsAsync(2);
 
         Assert.Empty(_done);
@@ -588,6 +617,9 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     private void SetStartPlanned(bool isPlanned) => _pacemaker.IsStartPlannedAsync(default!, default!, Token).ReturnsForAnyArgs(isPlanned);
 
     private int PacemakerCalls(string method) => _pacemaker.ReceivedCalls().Count(call => call.GetMethodInfo().Name == method);
+
+    private void SetServer(NodeState state, int postmasterPid) => _server.ProbeAsync(Token)
+        .ReturnsForAnyArgs(new PostgresStatus { State = state, Role = NodeRole.Standby, PostmasterPid = postmasterPid });
 
     private void HasLockFile() => _pacemaker.HasLockFile(default!).ReturnsForAnyArgs(_ => !_done.Contains("rm"));
 

@@ -120,20 +120,17 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("Start      pgsql:1     (            pg01 )", true)]
-    [InlineData("Start   pgsql:1\t(pg01)", true)]
-    [InlineData("Recover    pgsql:1     ( Unpromoted pg01 )", true)]
-    [InlineData("Restart    pgsql:1     ( Slave pg01 )  due to resource definition change", true)]
-    [InlineData("Move       pgsql:1     ( Unpromoted pg03 -> pg01 )", true)]
-    [InlineData("Move       pgsql:1     ( Unpromoted pg01 -> pg03 )", false)]
-    [InlineData("Stop       pgsql:1     ( Unpromoted pg01 )  due to node availability", false)]
-    [InlineData("Start      pgsql:1     ( pg011 )", false)]
-    [InlineData("Start      pgsql-vip   ( pg01 )", false)]
+    [InlineData("Resource action: pgsql           start on pg01", true)]
+    [InlineData("Resource action: pgsql:1         start on pg01", true)]
+    [InlineData("Resource action: pgsql           stop on pg01", false)]
+    [InlineData("Resource action: pgsql           monitor on pg01", false)]
+    [InlineData("Resource action: pgsql           start on pg011", false)]
+    [InlineData("Resource action: pgsql-vip       start on pg01", false)]
+    [InlineData("Pseudo action:   pgsql-clone_start_0", false)]
     [InlineData("Start      pgsql:1     ( pg01 )  due to no quorum (blocked)", false)]
-    [InlineData("Start   pgsql:1\t(pg01 - blocked)", false)]
     public async Task A_planned_start_is_read_from_the_simulation_of_the_live_cluster(string action, bool isStart)
     {
-        Script("crm_simulate", $"printf 'Transition Summary:\\n  * {action}\\n\\n'");
+        Script("crm_simulate", $"printf '  * {action}\\n\\n'");
 
         Assert.Equal(isStart, await Tools().IsStartPlannedAsync("pgsql", "pg01", Token));
         Assert.Equal(["--simulate --live-check"], Asked("crm_simulate"));

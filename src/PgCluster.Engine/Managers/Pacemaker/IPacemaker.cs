@@ -28,7 +28,7 @@ internal interface IPacemaker
     /// counting that as a failure. A running server is not affected.
     /// </summary>
     /// <remarks>
-    /// Must not meet the beginning of a start. The controller of Pacemaker 2.1.5 then exits, and the start counts as failed for good.
+    /// Must not meet the beginning of a start. Pacemaker's controller then exits, and the start counts as failed for good.
     /// </remarks>
     Task RefreshAsync(string resource, string node, CancellationToken cancellationToken);
 

@@ -14,34 +14,21 @@ internal sealed class OldPrimary(PacemakerContext node)
     // The server is to be restarted, and neither a refresh nor a start that Pacemaker planned by itself has done that yet.
     private bool _owesRefresh;
 
-    // True from a restart until the server runs as a standby without a recorded failure. Pacemaker may have found the server down
-    // meanwhile, and counted a failure, which another refresh must clear.
+    // True from a restart until the server runs without a recorded failure, or a failed start has been retried. Pacemaker may have found
+    // the server down meanwhile, or failed to start it, and counted a failure, which another refresh must clear.
     private bool _mayHaveFailed;
-
-    /// <summary>Whether this node's server is an old primary that waits to be restarted.</summary>
-    /// <param name="own">The server of this node.</param>
-    public bool IsDue(PacemakerSnapshot snapshot, PostgresStatus own) =>
-        snapshot is { Roles.Primary: { } primary, Report.InMaintenance: false }
-        && primary.Node.Name != node.Self.Name
-        && own.PostmasterPid == 0
-        && (snapshot.Report.LockFile || _owesRefresh)
-        && snapshot.Report.Of(node.Self.Name) is { IsOnline: true, InStandby: false };
 
     /// <summary>Restarts the old primary when that is due. Logs an obstacle only once.</summary>
     public async Task ReconcileAsync(PacemakerSnapshot snapshot, PostgresStatus own, CancellationToken cancellationToken)
     {
-        if (own.PostmasterPid != 0)
+        if (snapshot.Roles is { } roles && own.State == NodeState.Running)
         {
+            // The server is back. If Pacemaker counted a failure during the restart, clear it.
             _owesRefresh = false;
-        }
-
-        // The restarted server runs as a standby now. If Pacemaker counted a failure during the restart, clear it.
-        if (_mayHaveFailed && snapshot.Roles is { } roles && own is { Role: NodeRole.Standby, State: NodeState.Running })
-        {
-            _mayHaveFailed = snapshot.Report.Of(node.Self.Name) is { Failures.Count: > 0 };
+            _mayHaveFailed = own.Role == NodeRole.Standby && HasFailedSinceRestart(snapshot);
             if (_mayHaveFailed)
             {
-                await RefreshUnlessStartingAsync(roles, cancellationToken);
+                await TryRefreshAsync(roles, cancellationToken);
             }
         }
 
@@ -54,7 +41,7 @@ internal sealed class OldPrimary(PacemakerContext node)
 
         if (!snapshot.Report.LockFile)
         {
-            await RefreshUnlessStartingAsync(snapshot.Roles!, cancellationToken);
+            await ContinueRestartAsync(snapshot.Roles!, cancellationToken);
             return;
         }
 
@@ -104,19 +91,57 @@ internal sealed class OldPrimary(PacemakerContext node)
 
         _owesRefresh = true;
         _mayHaveFailed = true;
-        await RefreshUnlessStartingAsync(roles, cancellationToken);
+        await ContinueRestartAsync(roles, cancellationToken);
         return detail;
     }
 
-    /// <summary>Leaves a planned start alone. If that start fails, a later round refreshes the resource.</summary>
-    private async Task RefreshUnlessStartingAsync(PacemakerRoles roles, CancellationToken cancellationToken)
+    /// <summary>Whether this node's server is an old primary that waits to be restarted.</summary>
+    /// <param name="own">The server of this node.</param>
+    private bool IsDue(PacemakerSnapshot snapshot, PostgresStatus own) =>
+        snapshot is { Roles.Primary: { } primary, Report.InMaintenance: false }
+        && primary.Node.Name != node.Self.Name
+        && own.PostmasterPid == 0
+        && (snapshot.Report.LockFile || _owesRefresh || HasFailedSinceRestart(snapshot))
+        && snapshot.Report.Of(node.Self.Name) is { IsOnline: true, InStandby: false };
+
+    private bool HasFailedSinceRestart(PacemakerSnapshot snapshot) =>
+        _mayHaveFailed && snapshot.Report.Of(node.Self.Name) is { Failures.Count: > 0 };
+
+    /// <summary>Makes the refresh that is owed, or else the only retry.</summary>
+    private async Task ContinueRestartAsync(PacemakerRoles roles, CancellationToken cancellationToken)
     {
-        if (await node.Pacemaker.IsStartPlannedAsync(roles.Resource.Name, node.Self.Name, cancellationToken))
+        if (!await TryRefreshAsync(roles, cancellationToken))
         {
             return;
         }
 
+        if (_owesRefresh)
+        {
+            _owesRefresh = false;
+        }
+        else
+        {
+            _mayHaveFailed = false;
+        }
+    }
+
+    /// <summary>False if Pacemaker has planned a start, which a refresh must not meet.</summary>
+    private async Task<bool> TryRefreshAsync(PacemakerRoles roles, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (await node.Pacemaker.IsStartPlannedAsync(roles.Resource.Name, node.Self.Name, cancellationToken))
+            {
+                return false;
+            }
+        }
+        catch (PgClusterException e)
+        {
+            // A refresh rarely meets a start, but without one the server may stay down.
+            PacemakerLog.PlanUnknown(node.Logger, e.Message);
+        }
+
         await node.Pacemaker.RefreshAsync(roles.Resource.Name, node.Self.Name, cancellationToken);
-        _owesRefresh = false;
+        return true;
     }
 }

@@ -48,4 +48,7 @@ internal static partial class PacemakerLog
 
     [LoggerMessage(9114, LogLevel.Warning, "Waiting for Pacemaker to report the data directory of {Node}: {Why}")]
     public static partial void WaitsForDataDirectory(ILogger logger, string node, string why);
+
+    [LoggerMessage(9115, LogLevel.Warning, "Refreshing the resource without knowing whether Pacemaker is starting it: {Why}")]
+    public static partial void PlanUnknown(ILogger logger, string why);
 }
