@@ -206,6 +206,25 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         await cluster.WaitUntilSoundAsync();
     }
 
+    [Fact]
+    [Trait("Run", "soak")]
+    public async Task A_repair_does_not_disturb_a_start_that_Pacemaker_has_begun()
+    {
+        await cluster.WaitUntilSoundAsync();
+        var node = (await cluster.Cluster.GetNodesAsync(Token))
+            .Single(n => n is { Role: NodeRole.Standby, SyncState: not SyncState.Sync }).Name;
+        await using var start = new HeldStart(cluster, node);
+        await start.RestartAndHoldAsync(Token);
+
+        var repair = await cluster.Cluster.PrepareAsync(new RepairRequest { Node = node }, Token);
+        var report = await repair.RunAsync(new Before("stream", start.ReleaseAsync), Token);
+
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{await cluster.ShowAsync()}");
+        Assert.Contains(report.Steps, step => step.Name == "follow");
+        await cluster.WaitUntilSoundAsync();
+        Assert.False(await start.HasControllerExitedAsync(Token));
+    }
+
     [Theory]
     [Trait("Run", "soak")]
     [InlineData(RepairMethod.Rewind)]
