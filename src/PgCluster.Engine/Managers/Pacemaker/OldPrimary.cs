@@ -11,7 +11,7 @@ internal sealed class OldPrimary(PacemakerContext node)
 {
     private string? _loggedObstacle;
 
-    // The server is to be restarted, and neither a refresh nor a start that Pacemaker planned by itself has done that yet.
+    // True from the request for a restart until the resource is refreshed or the server runs.
     private bool _owesRefresh;
 
     // True from a restart until the server runs without a recorded failure, or a failed start has been retried. Pacemaker may have found
@@ -107,7 +107,7 @@ internal sealed class OldPrimary(PacemakerContext node)
     private bool HasFailedSinceRestart(PacemakerSnapshot snapshot) =>
         _mayHaveFailed && snapshot.Report.Of(node.Self.Name) is { Failures.Count: > 0 };
 
-    /// <summary>Makes the refresh that is owed, or else the only retry.</summary>
+    /// <summary>Makes the pending refresh, or else the only retry.</summary>
     private async Task ContinueRestartAsync(PacemakerRoles roles, CancellationToken cancellationToken)
     {
         if (!await TryRefreshAsync(roles, cancellationToken))
