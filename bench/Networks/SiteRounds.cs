@@ -6,6 +6,7 @@ namespace PgCluster.Bench.Networks;
 internal sealed class SiteRounds(Bed bed, OurCluster cluster, int roundTripMs, int siteRoundTripMs)
 {
     private const string Remote = "b", Witness = "pg07";
+    private const int ExpectedCrashSeconds = 10;
     private static readonly string[] RemoteNodes = ["pg05", "pg06"];
 
     public List<Measurement> Measurements { get; } = [];
@@ -44,6 +45,10 @@ internal sealed class SiteRounds(Bed bed, OurCluster cluster, int roundTripMs, i
         var primary = (await SettleAsync()).Primary!;
         var routes = await clients.MeasureAsync(() => bed.CrashAsync(primary, cluster.DataDirectory));
         Record(new("crash", roundTripMs, layout, "the active site", routes[0].Seconds, routes[0].Errors));
+        if (routes[0].Seconds > ExpectedCrashSeconds)
+        {
+            await PrintJournalsAsync();
+        }
     }
 
     /// <summary>The workstation, with the command and the clients, is at the target site.</summary>
@@ -51,11 +56,20 @@ internal sealed class SiteRounds(Bed bed, OurCluster cluster, int roundTripMs, i
     {
         var target = bed.Switch.Sites[0] = bed.Switch.Sites[0] == Remote ? SiteConfig.Main : Remote;
         await SettleAsync();
-        foreach (var (site, seconds, errors) in await clients.MeasureAsync(() => cluster.FailOverAsync(new() { Site = target })))
+        var routes = await clients.MeasureAsync(() => cluster.FailOverAsync(new() { Site = target }));
+        foreach (var (site, seconds, errors) in routes)
         {
             Record(new("planned", siteRoundTripMs, "two sites", site == target ? "the target site" : "the other site", seconds, errors));
         }
+
+        if (routes.Any(route => route.Errors > 0))
+        {
+            await PrintJournalsAsync();
+        }
     }
+
+    /// <summary>This cannot wait for the end of the run, because the hosts are reachable only through this process's switch.</summary>
+    private async Task PrintJournalsAsync() => BenchOutput.Progress(await bed.RunAsync("bed", "journals"));
 
     private void Record(Measurement measurement)
     {

@@ -129,9 +129,11 @@ internal sealed class DriverWriters : IAsyncDisposable
         for (var number = 1; !_stop.IsCancellationRequested; number++)
         {
             var delay = TimeSpan.FromMilliseconds(50);
+            var step = "while connecting";
             try
             {
                 await using var connection = await source.OpenConnectionAsync();
+                step = $"connected to {connection.Host}:{connection.Port}";
                 await using var transaction = await connection.BeginTransactionAsync();
                 if (number == 1)
                 {
@@ -152,7 +154,9 @@ internal sealed class DriverWriters : IAsyncDisposable
             }
             catch (NpgsqlException e)
             {
-                Record($"error {e.SqlState} {e.Message} (transient: {e.IsTransient})");
+                // A timeout, a reset and a closed connection have the same message, and differ only in the inner exception.
+                var cause = e.InnerException is { } inner ? $"; {inner.Message}" : "";
+                Record($"error {e.SqlState} {e.Message} (transient: {e.IsTransient}; {step}{cause})");
             }
             catch (Exception e) when (e is TimeoutException or OperationCanceledException)
             {
