@@ -55,6 +55,9 @@ internal sealed class Bed(CancellationToken token)
     public Task<string> RunAsync(string program, params string[] arguments) =>
         ProgramRunner.RunCheckedAsync(new(program, arguments), Reason.PlaygroundFailed, Timeout, TimeProvider.System, token);
 
+    /// <summary>This cannot wait for the end of the run, because the hosts are reachable only through this process's switch.</summary>
+    public async Task PrintJournalsAsync() => BenchOutput.Progress(await RunAsync("bed", "journals"));
+
     /// <exception cref="TimeoutException">The condition is still false after five minutes.</exception>
     public async Task UntilAsync(string what, Func<Task<bool>> condition)
     {

@@ -65,6 +65,12 @@ internal sealed class OurCluster(Bed bed) : IContender, IAsyncDisposable
         var report = await (await Client.PrepareAsync(request, bed.Token)).RunAsync(null, bed.Token);
         if (report.Outcome != OperationOutcome.Succeeded)
         {
+            foreach (var step in report.Steps)
+            {
+                BenchOutput.Progress($"{step}: {step.Detail}");
+            }
+
+            await bed.PrintJournalsAsync();
             throw new InvalidOperationException($"the planned failover has the outcome {report.Outcome}: {report.Error}");
         }
     }

@@ -47,7 +47,7 @@ internal sealed class SiteRounds(Bed bed, OurCluster cluster, int roundTripMs, i
         Record(new("crash", roundTripMs, layout, "the active site", routes[0].Seconds, routes[0].Errors));
         if (routes[0].Seconds > ExpectedCrashSeconds)
         {
-            await PrintJournalsAsync();
+            await bed.PrintJournalsAsync();
         }
     }
 
@@ -64,12 +64,9 @@ internal sealed class SiteRounds(Bed bed, OurCluster cluster, int roundTripMs, i
 
         if (routes.Any(route => route.Errors > 0))
         {
-            await PrintJournalsAsync();
+            await bed.PrintJournalsAsync();
         }
     }
-
-    /// <summary>This cannot wait for the end of the run, because the hosts are reachable only through this process's switch.</summary>
-    private async Task PrintJournalsAsync() => BenchOutput.Progress(await bed.RunAsync("bed", "journals"));
 
     private void Record(Measurement measurement)
     {
